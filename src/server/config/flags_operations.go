@@ -52,7 +52,7 @@ func registerTuning(r *registrar, c *Config) {
 		"Setting InitialCorruptCheck=true turns it off at startup, where the member exits instead.")
 	r.str(&c.Storage.FreelistType, "backend-bbolt-freelist-type", "", "bbolt freelist type: array or map.")
 	r.duration(&c.Storage.BatchInterval, "backend-batch-interval", 0,
-		"Maximum time before applied writes are committed to the database. 0 means 100ms, or 5s under a light load.")
+		"Maximum time before applied writes are committed to the database. 0 means 100ms.")
 	r.int(&c.Storage.BatchLimit, "backend-batch-limit", 0, "Maximum operations per database commit. 0 means 10000.")
 	r.uint(&c.Storage.DefragThresholdMiB, "bootstrap-defrag-threshold-megabytes", 0,
 		"Defragment at startup if this would free at least this many MiB. 0 disables it.")

@@ -36,9 +36,6 @@ type Options struct {
 	Path string
 	// BatchInterval is the longest time a committed batch stays unflushed. 0 = 100 ms.
 	BatchInterval time.Duration
-	// LazyInterval, if longer, replaces BatchInterval while only a few keys and leases are unflushed. It is for a caller that can
-	// replay them from a log.
-	LazyInterval time.Duration
 	// QuotaBytes is the size near which deletions and defragmentation stop yielding to writes. It is not enforced. 0 = none.
 	QuotaBytes int64
 	// BatchLimit is the number of changes that starts a flush before the interval is over. 0 = 10 000.

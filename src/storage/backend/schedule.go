@@ -17,20 +17,10 @@ change or the end of the last flush, for the shortest delay that applies:
 
 	none           a caller waits, or the table has reached BatchLimit or half of PendingBytes
 	a pause        the last flush has left deletions; see package pace
-	BatchInterval  anything else that is pending, except:
-	LazyInterval   a few keys and leases
-
-So LazyInterval only removes flushes, and changes nothing under heavy load. It does not apply to members, users, alarms, versions
-and compactions, which tools read from the file alone. Nor does it apply to the first keys after a start or a long pause: someone
-who writes a few keys and then inspects the file expects to find them.
+	BatchInterval  anything else that is pending
 */
 
 const (
-	// lazyBytes and lazyEntries bound what may wait for LazyInterval. A small disk writes that much in about 10 ms, and replaying it
-	// takes less.
-	lazyBytes, lazyEntries = 256 << 10, 500
-	// After longPause without new keys, LazyInterval is suspended for eagerPeriod.
-	longPause, eagerPeriod = time.Minute, time.Second
 	// hurryPercent is the share of QuotaBytes in use from which writes lose more by waiting for space than for the disk.
 	hurryPercent = 85
 
@@ -45,19 +35,6 @@ type schedule struct {
 
 	unfinished bool          // the last flush has postponed deletions; only the flusher writes it
 	pause      time.Duration // before the flush that continues them
-
-	lastKeyAt, eagerUntil time.Time
-	eagerCommits          uint64 // the last batch with keys before eagerUntil
-}
-
-// noteKeys records that the batch that was just committed has keys. The caller holds mu.
-func (b *Backend) noteKeys(now time.Time) {
-	if now.Sub(b.lastKeyAt) >= longPause {
-		b.eagerUntil = now.Add(eagerPeriod)
-	}
-	if b.lastKeyAt = now; now.Before(b.eagerUntil) {
-		b.eagerCommits = b.commits
-	}
 }
 
 // delay returns how long the pending work may wait. The caller holds mu.
@@ -69,8 +46,6 @@ func (b *Backend) delay() time.Duration {
 	case b.commits == b.flushedCommits:
 	case b.wantedCommits > b.flushedCommits, b.committed.bytes >= b.o.PendingBytes/2, b.committed.ops() >= b.o.BatchLimit:
 		return 0
-	case b.mayBeLazy():
-		d = max(b.o.LazyInterval, b.o.BatchInterval)
 	default:
 		d = b.o.BatchInterval
 	}
@@ -83,12 +58,6 @@ func (b *Backend) delay() time.Duration {
 		return 0
 	}
 	return b.o.BatchInterval
-}
-
-func (b *Backend) mayBeLazy() bool {
-	m := &b.committed
-	return m.bytes < lazyBytes && b.applied.Index-b.flushedApplied.Index < lazyEntries && b.eagerCommits <= b.flushedCommits &&
-		m.ops() == m.keys+int(m.small[Lease]) && b.applied.ConfState == b.flushedApplied.ConfState
 }
 
 // wake signals the flusher if it must run sooner than it has planned. The caller holds mu.

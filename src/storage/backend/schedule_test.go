@@ -8,7 +8,6 @@ import (
 	"time"
 
 	. "github.com/onsi/gomega"
-	"go.etcd.io/raft/v3/raftpb"
 
 	"quoin.dev/storage/internal/pace"
 )
@@ -22,43 +21,6 @@ func addRows(b *Backend, sizes ...int) (keys [][]byte) {
 	}
 	b.Commit(Applied{})
 	return keys
-}
-
-func TestFlushDelay(t *testing.T) {
-	const lazy, prompt = 5 * time.Second, DefaultBatchInterval
-	put := func(bucket Bucket) func(*Backend) { return func(b *Backend) { b.Put(bucket, []byte("k"), nil) } }
-	for name, c := range map[string]struct {
-		change func(*Backend)
-		want   time.Duration
-	}{
-		"key":          {func(*Backend) {}, lazy},
-		"lease":        {put(Lease), lazy},
-		"user":         {put(AuthUsers), prompt},
-		"alarm":        {put(Alarm), prompt},
-		"version":      {put(Cluster), prompt},
-		"voters":       {func(b *Backend) { b.Commit(Applied{ConfState: &raftpb.ConfState{Voters: []uint64{1}}}) }, prompt},
-		"deletion":     {func(b *Backend) { b.DeleteLater(Key, addRows(b, 1)...) }, prompt},
-		"many bytes":   {func(b *Backend) { addRows(b, lazyBytes) }, prompt},
-		"many entries": {func(b *Backend) { b.Commit(Applied{Index: lazyEntries, Term: 1}) }, prompt},
-		"long pause":   {func(*Backend) { time.Sleep(longPause) }, prompt},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			b := open(t, Options{BatchInterval: prompt, LazyInterval: lazy, NoSync: true})
-			expect := func(what string, want time.Duration) {
-				begun := time.Now()
-				for addRows(b, 1); b.Pending().Batches > 0; synctest.Wait() {
-					time.Sleep(prompt / 2)
-				}
-				if got := time.Since(begun); got != want {
-					t.Errorf("%s: flushed after %v, want %v", what, got, want)
-				}
-			}
-			expect("first key", prompt)
-			time.Sleep(eagerPeriod)
-			c.change(b)
-			expect(name, c.want)
-		})
-	}
 }
 
 // slowDeletions returns a backend whose transactions take a second, with a deletion queued for every other row.
@@ -133,7 +95,6 @@ func TestFileDoesNotGrowWhileItHasFreePages(t *testing.T) {
 }
 
 func TestFirstFlushFollowsTheOptions(t *testing.T) {
-	const lazy = time.Hour
 	rows := func(sizes ...int) func(*Backend) { return func(b *Backend) { addRows(b, sizes...) } }
 	lease := func(bytes int) func(*Backend) {
 		return func(b *Backend) {
@@ -152,19 +113,13 @@ func TestFirstFlushFollowsTheOptions(t *testing.T) {
 		"at the limit":       {Options{BatchLimit: 3}, rows(1, 1, 1), 0},
 		"below half":         {Options{PendingBytes: 2000}, lease(999), DefaultBatchInterval},
 		"half of the table":  {Options{PendingBytes: 2000}, lease(1000), 0},
-		"lazy lease":         {Options{LazyInterval: lazy}, lease(lazyBytes - 1), lazy},
-		"large lease":        {Options{LazyInterval: lazy}, lease(lazyBytes), DefaultBatchInterval},
 		"deferred operation": {Options{}, func(b *Backend) { b.PutLater(Meta, []byte("k"), nil) }, DefaultBatchInterval},
 		"caller waits": {Options{}, func(b *Backend) {
 			addRows(b, 1)
 			synctest.Wait()
 			background(b.Flush)
 		}, 0},
-		"empty deletion": {Options{LazyInterval: lazy}, func(b *Backend) {
-			b.DeleteLater(Key)
-			lease(1000)(b)
-		}, lazy},
-		"urgent change after a lazy one": {Options{LazyInterval: lazy}, func(b *Backend) {
+		"second change": {Options{}, func(b *Backend) {
 			lease(1000)(b)
 			time.Sleep(DefaultBatchInterval / 2)
 			addRows(b, 1)
@@ -179,15 +134,6 @@ func TestFirstFlushFollowsTheOptions(t *testing.T) {
 			c.change(b)
 			g.Expect(<-flushed).To(Equal(c.want))
 		})
-	}
-}
-
-func TestKeysAreEagerOnlyAfterALongPause(t *testing.T) {
-	for pause, wantEager := range map[time.Duration]bool{longPause - 1: false, longPause: true} {
-		b, now := Backend{commits: 1}, time.Now()
-		b.lastKeyAt = now.Add(-pause)
-		b.noteKeys(now)
-		NewWithT(t).Expect(b.eagerCommits == b.commits).To(Equal(wantEager), "after %v", pause)
 	}
 }
 

@@ -1,9 +1,6 @@
 package backend
 
-import (
-	"fmt"
-	"time"
-)
+import "fmt"
 
 // Put sets a row. The backend owns key and value from now on. Rows of the Key bucket have to come in ascending order.
 // Views opened from now on see the change; the file gets it with the batch that the next Commit closes.
@@ -77,9 +74,6 @@ func (b *Backend) Commit(a Applied) {
 	}
 	b.openOps = 0
 	b.commits++
-	if b.active.keys.rows > b.committed.keys {
-		b.noteKeys(time.Now())
-	}
 	b.committed = b.active.mark()
 	b.wake()
 	b.awaitCapacity()

@@ -31,9 +31,6 @@ import (
 	"quoin.dev/storage/schema"
 )
 
-// lazyInterval is how far the database may lag behind the WAL under a light load, unless --backend-batch-interval is set.
-const lazyInterval = 5 * time.Second
-
 // Deps are the dependencies of a Store. Clock, Auth and Watches outlive a swap and are attached to each new state.
 type Deps struct {
 	Config  *config.Config
@@ -109,7 +106,6 @@ func (s *Store) open(loaded *mvcc.Loaded) error {
 		Path:          s.Path(),
 		Verified:      verified,
 		BatchInterval: s.Config.Storage.BatchInterval,
-		LazyInterval:  cmp.Or(s.Config.Storage.BatchInterval, lazyInterval),
 		QuotaBytes:    s.Config.Storage.Quota(),
 		BatchLimit:    s.Config.Storage.BatchLimit,
 		PendingBytes:  s.PendingBytes,
