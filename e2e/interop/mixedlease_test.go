@@ -197,51 +197,27 @@ func awaitGone(t *testing.T, m *lab.Member, key string) {
 	})
 }
 
-// TestRecordsOfLeasesDoNoHarm: a leader of quoin records what is left of leases. To a leader of etcd that would be all that a
-// renewal gives, so it is taken back when a member is swapped for one of etcd.
-func TestRecordsOfLeasesDoNoHarm(t *testing.T) {
-	if lab.Subject(t) != lab.Quoin {
-		t.Skip("only quoin records what is left of leases")
-	}
+// etcd without the gate LeaseCheckpoint would cut each renewal to the checkpoint of a lease, but report the full TTL.
+func TestLeaseIsRenewedInFullAfterAReturnToEtcd(t *testing.T) {
 	t.Parallel()
-	c := lab.StartCluster(t, lab.Quoin, lab.Quoin, lab.Quoin)
+	m := lab.StartOne(t, lab.Subject(t))
 	const granted = 200
-	id := must[*clientv3.LeaseGrantResponse](t)(lab.Client(t, c.Members...).Grant(lab.Context(t), granted)).ID
-	must[*clientv3.PutResponse](t)(lab.Client(t, c.Members...).Put(lab.Context(t), "held/by", "1", clientv3.WithLease(id)))
+	id := must[*clientv3.LeaseGrantResponse](t)(lab.Client(t, m).Grant(lab.Context(t), granted)).ID
 	left := func() int64 {
 		t.Helper()
-		r, err := pb.NewLeaseClient(lab.LeaderOf(t, c.Members...).Conn(t)).LeaseTimeToLive(deadline(t), &pb.LeaseTimeToLiveRequest{ID: int64(id)})
+		r, err := pb.NewLeaseClient(m.Conn(t)).LeaseTimeToLive(deadline(t), &pb.LeaseTimeToLiveRequest{ID: int64(id)})
 		check(t, err)
 		return r.TTL
 	}
-	awaitCheckpoint := func() {
-		t.Helper()
-		for ctx := lab.Context(t); left() > granted-65; time.Sleep(time.Second) {
-			check(t, ctx.Err())
-		}
+	for ctx := lab.Context(t); left() > granted-65; time.Sleep(time.Second) { // two intervals of checkpoints
+		check(t, ctx.Err())
 	}
-	awaitCheckpoint()
-	swapped := killLeader(t, c)
-	next := lab.LeaderOf(t, others(c.Members, swapped)...)
-	r, err := pb.NewLeaseClient(next.Conn(t)).LeaseTimeToLive(deadline(t), &pb.LeaseTimeToLiveRequest{ID: int64(id)})
-	check(t, err)
-	if r.TTL < 10 || r.TTL > granted-25 { // etcd#9395
-		t.Fatalf("the next leader begins with %d s", r.TTL)
-	}
-	if got := renew(t, deadline(t), next, id); got != granted {
-		t.Fatalf("renewed for %d s", got)
-	}
-	swapped.Start(t, swapped.Kind)
-	awaitCheckpoint()
-	swapped.Stop(t)
-	swapped.Start(t, lab.Etcd)
-	lab.LeaderOf(t, c.Members...).AwaitLog(t, "lease checkpoints disabled")
-	leader := lead(t, c, lab.Etcd)
-	if got := renew(t, deadline(t), leader, id); got != granted {
-		t.Errorf("%s renews for %d s", leader.Kind, got)
+	m.Stop(t)
+	m.Start(t, lab.Etcd)
+	if got := renew(t, deadline(t), m, id); got != granted {
+		t.Errorf("etcd renews for %d s", got)
 	}
 	if got := left(); got < granted-20 || got > granted+1 {
-		t.Errorf("after a renewal by %s, %d s are left of %d", leader.Kind, got, granted)
+		t.Errorf("after a renewal by etcd, %d s are left of %d", got, granted)
 	}
-	expectEqualMembers(t, c.Members, "held/", 1)
 }

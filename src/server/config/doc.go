@@ -36,7 +36,7 @@
 //	                                      an error for a member without data; etcd bootstraps a cluster of one
 //	counts and durations                  lowered to 2147483647 and 10 years, with a warning
 //	retired etcd 2 flags                  accepted with a warning, as in etcd
-//	gates InitialCorruptCheck, CompactHashCheck, LeaseCheckpoint, LeaseCheckpointPersist, PriorityRequest
+//	gates InitialCorruptCheck, CompactHashCheck, PriorityRequest
 //	                                      on by default; off in etcd. PriorityRequest cannot be disabled
 //	gates FastLeaseKeepAlive, TxnModeWriteWithSharedBuffer, StopGRPCServiceOnDefrag
 //	                                      have no effect; a non-default value causes a warning at startup

@@ -46,11 +46,9 @@ var beta = map[string]bool{
 
 // alphaOnByDefault are etcd's alpha gates that quoin enables by default, because the features cost little here.
 var alphaOnByDefault = map[string]bool{
-	FeatureCompactHashCheck:       true,
-	FeatureInitialCorruptCheck:    true,
-	FeatureLeaseCheckpoint:        true,
-	FeatureLeaseCheckpointPersist: true,
-	FeaturePriorityRequest:        true,
+	FeatureCompactHashCheck:    true,
+	FeatureInitialCorruptCheck: true,
+	FeaturePriorityRequest:     true,
 }
 
 // fixed lists the gates that have no effect in quoin, with the reason. Setting the opposite value causes a startup warning.

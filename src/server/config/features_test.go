@@ -65,8 +65,8 @@ func TestDefaultsOfGates(t *testing.T) {
 		}
 	}
 	for _, name := range []string{FeatureLeaseCheckpoint, FeatureLeaseCheckpointPersist} {
-		if !f.Enabled(name) {
-			t.Errorf("%s is off", name)
+		if f.Enabled(name) {
+			t.Errorf("%s is on, so etcd would expire renewed leases early after a return", name)
 		}
 	}
 }

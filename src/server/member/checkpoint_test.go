@@ -1,8 +1,8 @@
 package member
 
 import (
-	"net/http"
 	"testing"
+	"time"
 
 	. "github.com/onsi/gomega"
 
@@ -11,54 +11,35 @@ import (
 	"quoin.dev/server/lease"
 )
 
-// anonymous omits the Server header, as etcd does.
-type anonymous struct{ http.ResponseWriter }
-
-func (a anonymous) WriteHeader(code int) {
-	a.Header().Del("Server")
-	a.ResponseWriter.WriteHeader(code)
+func (m *Member) storedLeases() []lease.Lease {
+	list, _, _ := m.Leases()
+	return list
 }
 
-// Unwrap is for http.ResponseController.
-func (a anonymous) Unwrap() http.ResponseWriter { return a.ResponseWriter }
-
-// An etcd leader would renew a lease only to its checkpointed TTL. So checkpoints are cleared as soon as an etcd member connects.
-func TestLeaseCheckpointsAreClearedForAnEtcdPeer(t *testing.T) {
+// Without its gate, etcd renews a lease only to its checkpoint, and so expires it early.
+func TestLeasesHaveNoCheckpointsByDefault(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		w := NewWithT(t)
-		c := newTrio(t, nil)
-		c.start(t, 0, 1, 2)
-		m := c.members[c.awaitLeader(t)]
-		m.grant(t, 1, 1000, "part")
-		m.grant(t, 2, 2000, "whole")
+		m := startReady(t, singleConfig(t))
+		m.grant(t, 1, 1000, "key")
+		time.Sleep(2 * time.Minute)
+		NewWithT(t).Expect(m.storedLeases()).To(ConsistOf(lease.Lease{ID: 1, TTL: 1000}))
+	})
+}
+
+// Release 0.6.0 stored checkpoints by default. etcd may have renewed those leases since.
+func TestStoredCheckpointsAreClearedAndDoNotShortenALease(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w, cfg := NewWithT(t), singleConfig(t)
+		m := startReady(t, cfg)
+		m.grant(t, 1, 1000, "key")
 		_, err := m.Propose(t.Context(), &pb.InternalRaftRequest{LeaseCheckpoint: &pb.LeaseCheckpointRequest{
-			Checkpoints: []*pb.LeaseCheckpoint{{ID: 1, Remaining_TTL: 50}},
+			Checkpoints: []*pb.LeaseCheckpoint{{ID: 1, Remaining_TTL: 5}},
 		}})
-		w.Expect(err).NotTo(HaveOccurred())
-		leases := func(m *Member) func() []lease.Lease {
-			return func() []lease.Lease {
-				list, _, _ := m.Leases()
-				return list
-			}
-		}
-		w.Consistently(leases(m), never).Should(ConsistOf(lease.Lease{ID: 1, TTL: 1000, RemainingTTL: 50}, lease.Lease{ID: 2, TTL: 2000}))
+		noError(t, err)
+		m.Stop()
 
-		foreign := (c.indexOf(m) + 1) % 3
-		inner := c.members[foreign].PeerHandler()
-		handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			inner.ServeHTTP(anonymous{w}, r)
-		})
-		c.ports[foreign].serve(handler)
-		c.resetConnections(foreign)
-		for _, m := range c.members {
-			w.Eventually(leases(m), soon).Should(ConsistOf(lease.Lease{ID: 1, TTL: 1000}, lease.Lease{ID: 2, TTL: 2000}))
-		}
-
-		// The leader remembers the software of a disconnected member.
-		c.stop(foreign)
-		w.Consistently(func() bool {
-			name, known := m.transport.Software(c.members[foreign].id)
-			return known && name == ""
-		}, never).Should(BeTrue())
+		m = startReady(t, cfg)
+		time.Sleep(time.Minute)
+		w.Expect(m.storedLeases()).To(ConsistOf(lease.Lease{ID: 1, TTL: 1000}))
 	})
 }

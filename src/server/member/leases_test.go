@@ -14,6 +14,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/auth"
+	"quoin.dev/server/config"
 	"quoin.dev/server/lease"
 )
 
@@ -75,11 +76,11 @@ func TestLeasesThroughAFollower(t *testing.T) {
 	})
 }
 
-// etcd#9395, etcd#20273: a new leader gives each lease its checkpointed TTL, or else its full TTL.
+// etcd#9395, etcd#20273: with the gate, a new leader gives each lease its checkpointed TTL, or else its full TTL.
 func TestLeasesOutliveTheirLeader(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c := newTrio(t, nil)
+		c := newTrio(t, func(cfg *config.Config) { cfg.Features = config.Features{config.FeatureLeaseCheckpoint: true} })
 		c.start(t, 0, 1, 2)
 		leader := c.awaitLeader(t)
 		m := c.members[leader]

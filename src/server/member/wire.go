@@ -192,8 +192,8 @@ func (m *Member) wireServices() {
 	}
 	m.leases = &leasekeeper.Keeper{
 		ID: m.id, Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Node: m.node, Clock: m.store.Clock, Store: m.store,
-		Health: m.health, Reads: m.reads, Proposer: m.proposer, Topology: m.topology, Peers: m.forwarder,
-		AtLeader: m.leadership.AtLeader, LeaderChanged: m.tracker.Subscribe(), Root: m.access.Root, Software: m.transport.Software,
+		Health: m.health, Reads: m.reads, Proposer: m.proposer, Peers: m.forwarder,
+		AtLeader: m.leadership.AtLeader, LeaderChanged: m.tracker.Subscribe(), Root: m.access.Root,
 	}
 	m.reconfig = &reconfig.Changer{
 		ID: m.id, Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Meter: m.meter, Node: m.node, Topology: m.topology,

@@ -17,7 +17,6 @@ import (
 	"quoin.dev/server/internal/cluster/peerhttp"
 	"quoin.dev/server/internal/cluster/topology"
 	"quoin.dev/server/internal/legacy"
-	"quoin.dev/server/internal/request/leasekeeper"
 	"quoin.dev/server/internal/safety/fence"
 	"quoin.dev/server/internal/safety/repair"
 	"quoin.dev/server/peer"
@@ -27,7 +26,7 @@ import (
 func (m *Member) wireTransport(c peer.Config) {
 	c.LocalID, c.ClusterID = m.id, m.clusterID
 	c.PeerURLs = config.Strings(m.cfg.Cluster.InitialAdvertisePeerURLs)
-	c.Version, c.MinVersion, c.Software = version.API, legacy.Etcd34, leasekeeper.SoftwarePrefix+version.Product
+	c.Version, c.MinVersion, c.Software = version.API, legacy.Etcd34, "quoin/"+version.Product
 	c.ReadTimeout, c.WriteTimeout = m.cfg.Raft.ReadTimeout, m.cfg.Raft.WriteTimeout
 	c.Logger, c.Observer = m.logger.WithOptions(zap.WrapCore(twentyEachMinute)), m.meter.Peers
 	m.meter.Peers.Removed = events{m}.IsRemoved

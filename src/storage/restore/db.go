@@ -23,7 +23,7 @@ func (m *Member) writeDB(name string, source Source) (err error) {
 	defer func() { err = errors.Join(err, b.Close()) }()
 	m.Logger.Info("Trimming membership information from the backend...")
 	v := b.View()
-	err = errors.Join(schema.ClearMembership(v, b), m.clearAlarms(v, b))
+	err = errors.Join(schema.ClearMembership(v, b), m.clearAlarms(v, b), clearCheckpoints(v, b))
 	v.Close()
 	if err != nil {
 		return err

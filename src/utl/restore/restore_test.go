@@ -15,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -22,6 +23,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/leasepb"
 	"quoin.dev/pkg/vfs"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
@@ -192,6 +194,30 @@ func TestAlarmsAreNotRestored(t *testing.T) {
 	defer v.Close()
 	if alarms, err := schema.Alarms(v); err != nil || len(alarms) > 0 {
 		t.Errorf("got %v, %v", alarms, err)
+	}
+}
+
+// etcd without the gate LeaseCheckpoint would cut every renewal to the checkpoint.
+func TestLeaseCheckpointsAreNotRestored(t *testing.T) {
+	data := golden(t)
+	o := options(t, data[:len(data)-sha256.Size])
+	b, err := backend.Open(backend.Options{Path: o.Snapshot})
+	must(t, err)
+	schema.PutLease(b, &leasepb.Lease{ID: 7, TTL: 75, RemainingTTL: 15})
+	b.Commit(backend.Applied{})
+	must(t, b.Close())
+	o.SkipHashCheck = true
+	must(t, restore.Run(t.Context(), o))
+	b, err = backend.Open(backend.Options{Path: storefile.InDataDir(o.DataDir), ReadOnly: true})
+	must(t, err)
+	defer b.Close()
+	v := b.View()
+	defer v.Close()
+	leases, err := schema.Leases(v)
+	must(t, err)
+	i := slices.IndexFunc(leases, func(l *leasepb.Lease) bool { return l.ID == 7 })
+	if i < 0 || leases[i].TTL != 75 || leases[i].RemainingTTL != 0 {
+		t.Errorf("got %v, want lease 7 with a TTL of 75 and no checkpoint", leases)
 	}
 }
 

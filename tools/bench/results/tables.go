@@ -78,7 +78,7 @@ var tables = []table{
 		busy, memory,
 	}, lines: []line{
 		of("wear-idle", "3 members"),
-		of("wear-leases", "1 member with 20,000 leases of 30 days, between [checkpoints](guarantees.md#leases)"),
+		of("wear-leases", "1 member with 20,000 leases of 30 days"),
 	}},
 	{marker: "kubernetes", title: "nodes", columns: []column{
 		{title: "write p50, ms", metric: p50.metric}, {title: "write p99, ms", metric: p99.metric},

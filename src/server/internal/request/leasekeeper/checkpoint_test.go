@@ -7,44 +7,13 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/api/version"
-	"quoin.dev/server/config"
-	"quoin.dev/server/internal/cluster/topology"
-	"quoin.dev/server/internal/disk/store"
 	"quoin.dev/server/lease"
-	"quoin.dev/server/membership"
 )
 
-const (
-	checkpointsDisabled = "lease checkpoints disabled: the cluster has an etcd member"
-	checkpointFailed    = "failed to checkpoint lease TTLs; leases may expire late after a leader change"
-)
+const checkpointFailed = "failed to checkpoint lease TTLs; leases may expire late after a leader change"
 
 func withoutCheckpoints(f *fakeLeader) {
-	f.Config.Features = config.Features{config.FeatureLeaseCheckpoint: false}
-}
-
-func TestCheckpointsNeedAllPeersToBeQuoin(t *testing.T) {
-	cluster := membership.New(store.Discard{}, membership.Options{})
-	cluster.Seed([]membership.Member{{ID: 1}, {ID: 2}, {ID: 3}})
-	for _, c := range []struct {
-		software map[uint64]string
-		want     peerKind
-	}{
-		{map[uint64]string{2: "quoin/0.1.0", 3: "quoin/0.2.0"}, allQuoin},
-		{map[uint64]string{2: "quoin/0.1.0"}, unknown},
-		{map[uint64]string{2: "quoin/0.1.0", 3: ""}, mixed},
-		{map[uint64]string{3: ""}, mixed},
-	} {
-		k := Keeper{ID: 1, Topology: topology.View{Cluster: func() *membership.Cluster { return cluster }}}
-		k.Software = func(id uint64) (string, bool) {
-			name, known := c.software[id]
-			return name, known
-		}
-		if got := k.peerKind(); got != c.want {
-			t.Errorf("peers %v: kind %d, want %d", c.software, got, c.want)
-		}
-	}
+	f.Config.Features = nil
 }
 
 func TestCheckpointRoundIsSortedCurrentAndFinite(t *testing.T) {
@@ -73,16 +42,6 @@ func TestCheckpointRoundIsSortedCurrentAndFinite(t *testing.T) {
 			}
 		}
 	})
-}
-
-// An older etcd may replace all members at once.
-func TestOlderClusterVersionCountsAsMixed(t *testing.T) {
-	for v, want := range map[string]peerKind{"3.0.0": allQuoin, "3.6.0": mixed, version.Cluster(version.API) + ".0": allQuoin} {
-		cluster := membership.New(store.Discard{}, membership.Options{Version: version.API})
-		cluster.SetVersion(v)
-		k := Keeper{ID: 1, Topology: topology.View{Cluster: func() *membership.Cluster { return cluster }}}
-		NewWithT(t).Expect(k.peerKind()).To(Equal(want), v)
-	}
 }
 
 func TestRoundSkipsALeaseThatExpiresMeanwhile(t *testing.T) {
@@ -127,68 +86,45 @@ func TestLargeRoundIsWrittenGroupByGroup(t *testing.T) {
 	})
 }
 
-func TestNoCheckpointsWithoutTheFeatureOrWithAnUnknownPeer(t *testing.T) {
-	for _, configure := range []func(*fakeLeader){withoutCheckpoints, func(f *fakeLeader) { f.software.Store(unconnectedPeer) }} {
-		synctest.Test(t, func(t *testing.T) {
-			w, f := NewWithT(t), startFakeLeader(t, configure)
-			advance(2 * checkpointInterval)
-			w.Expect(f.proposed()).To(BeEmpty())
-			w.Expect(f.logged()).To(BeEmpty())
-		})
-	}
-}
-
-func TestCheckpointsAreClearedWheneverAnEtcdMemberAppears(t *testing.T) {
+func TestNoCheckpointsWithoutTheGate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, f := NewWithT(t), startFakeLeader(t)
-		for range 2 {
-			advance(checkpointInterval)
-			f.commitAll()
-			f.grant(t, 8, testTTL) // has no checkpoint
-			f.software.Store(etcdPeer)
-			advance(checkpointInterval / 10)
-			w.Expect(f.proposed()).To(Equal([]string{"checkpoint 7=0"}))
-			w.Expect(f.logged()).To(BeEmpty())
-			f.commitAll()
-			advance(2 * checkpointInterval)
-			w.Expect(f.proposed()).To(BeEmpty())
-			w.Expect(f.logged()).To(Equal([]string{checkpointsDisabled}))
-
-			w.Expect(f.state.Leases.Revoke(8)).To(BeEmpty())
-			f.software.Store(quoinPeer)
-			advance(peerCheckInterval)
-			f.commitAll()
-		}
+		w, f := NewWithT(t), startFakeLeader(t, withoutCheckpoints)
+		advance(2 * checkpointInterval)
+		w.Expect(f.proposed()).To(BeEmpty())
+		w.Expect(f.logged()).To(BeEmpty())
 	})
 }
 
-func TestCheckpointThatTimedOutIsClearedToo(t *testing.T) {
+// startAfterCheckpoint returns a follower without the gate, in which an earlier leader has left testLease five seconds.
+func startAfterCheckpoint(t *testing.T) *fakeLeader {
+	f := startFakeLeader(t, withoutCheckpoints)
+	f.elect(2)
+	f.grant(t, 8, testTTL) // has no checkpoint
+	NewWithT(t).Expect(f.state.Leases.Checkpoint(testLease, 5)).To(Succeed())
+	return f
+}
+
+func TestLeaderWithoutTheGateClearsCheckpointsBeforeItCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, f := NewWithT(t), startFakeLeader(t)
-		advance(checkpointInterval + f.Config.RequestTimeout() + time.Second)
-		w.Expect(f.logged()).To(Equal([]string{checkpointFailed}))
-		f.software.Store(etcdPeer)
-		advance(peerCheckInterval)
-		w.Expect(f.proposed()).To(Equal([]string{"checkpoint 7=570", "checkpoint"}))
-		f.commit()
-		f.commit()
+		w, f := NewWithT(t), startAfterCheckpoint(t)
+		f.elect(1)
 		w.Expect(f.proposed()).To(Equal([]string{"checkpoint 7=0"}))
+		w.Expect(f.renew()).To(Receive(MatchError(lease.ErrStands)), "the next leader could still count from the checkpoint")
+		f.commitAll()
+		w.Expect(f.Clock.Remaining(testLease, time.Now())).To(BeNumerically(">=", testTTL))
 	})
 }
 
 func TestClearingIsRetriedUntilItSucceeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, f := NewWithT(t), startFakeLeader(t)
-		advance(checkpointInterval)
-		f.commitAll()
+		w, f := NewWithT(t), startAfterCheckpoint(t)
 		f.refusing.Store(true)
-		f.software.Store(etcdPeer)
-		advance(peerCheckInterval)
+		f.elect(1)
 		w.Expect(f.logged()).To(Equal([]string{checkpointFailed}))
 		f.refusing.Store(false)
-		advance(peerCheckInterval)
+		advance(clearRetryInterval)
 		w.Expect(f.proposed()).To(Equal([]string{"checkpoint 7=0"}))
 		f.commitAll()
-		w.Expect(f.logged()).To(Equal([]string{checkpointsDisabled}))
+		w.Expect(f.renew()).To(Receive(Succeed()))
 	})
 }

@@ -11,7 +11,9 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/apply"
+	"quoin.dev/server/config"
 	"quoin.dev/server/internal/base/errs"
+	"quoin.dev/server/internal/base/sleep"
 	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/server/lease"
 )
@@ -51,15 +53,21 @@ func (k *Keeper) lead(term uint64) bool {
 	if err := k.Reads.Wait(ctx); err != nil {
 		return !errors.Is(err, errs.ErrStopped)
 	}
+	t := &leaderTerm{k: k, ctx: ctx, number: term, inFlight: map[lease.ID]bool{}}
+	checkpoints := k.Config.Features.Enabled(config.FeatureLeaseCheckpoint)
+	if !checkpoints && !k.clearCheckpoints(t) {
+		return sleep.For(k.Stopper.Context(), clearRetryInterval) == nil
+	}
 	k.Clock.Start(func() []lease.Lease {
 		list, _, _ := k.List() // a stopped member has none
 		return list
 	}, time.Now(), k.Config.Raft.ElectionTimeout)
 	defer k.Clock.Stop()
-	t := &leaderTerm{k: k, ctx: ctx, number: term, inFlight: map[lease.ID]bool{}}
 	k.term.Store(t)
 	defer k.term.Store(nil)
-	k.Stopper.Go(func() { k.runCheckpoints(t) })
+	if checkpoints {
+		k.Stopper.Go(func() { k.runCheckpoints(t) })
+	}
 	due := time.NewTimer(0)
 	defer due.Stop()
 	r := revoker{

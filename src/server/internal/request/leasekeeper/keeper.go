@@ -20,7 +20,6 @@ import (
 	"quoin.dev/server/internal/base/stopper"
 	"quoin.dev/server/internal/cluster/leadership"
 	"quoin.dev/server/internal/cluster/peerhttp"
-	"quoin.dev/server/internal/cluster/topology"
 	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/server/internal/request/readindex"
 	"quoin.dev/server/internal/safety/health"
@@ -47,7 +46,6 @@ type Keeper struct {
 	Health   *health.State
 	Reads    readindex.Waiter
 	Proposer *proposal.Proposer
-	Topology topology.View
 	Peers    peerhttp.Client
 	// AtLeader routes a call to the leader.
 	AtLeader func(context.Context, leadership.Call) error
@@ -55,8 +53,6 @@ type Keeper struct {
 	LeaderChanged <-chan struct{}
 	// Root returns the identity under which expired leases are revoked.
 	Root func() auth.Identity
-	// Software returns the program that a peer has announced, if it has been connected.
-	Software func(id uint64) (name string, known bool)
 
 	term atomic.Pointer[leaderTerm] // nil unless the clock runs
 }

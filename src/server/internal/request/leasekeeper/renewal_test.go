@@ -25,12 +25,10 @@ import (
 	"quoin.dev/server/internal/base/stats"
 	"quoin.dev/server/internal/base/stopper"
 	"quoin.dev/server/internal/cluster/leadership"
-	"quoin.dev/server/internal/cluster/topology"
 	"quoin.dev/server/internal/disk/store"
 	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/server/internal/safety/health"
 	"quoin.dev/server/lease"
-	"quoin.dev/server/membership"
 	"quoin.dev/server/raftnode"
 	"quoin.dev/storage/mvcc"
 )
@@ -38,8 +36,6 @@ import (
 const (
 	testLease = lease.ID(7)
 	testTTL   = 600 * time.Second
-
-	quoinPeer, etcdPeer, unconnectedPeer = SoftwarePrefix + "1.0.0", "", "unconnected"
 )
 
 var errInjected = errors.New("injected failure")
@@ -52,7 +48,6 @@ type fakeLeader struct {
 	leader, term  atomic.Uint64
 	leaderChanged chan struct{}
 	lines         *observer.ObservedLogs
-	software      atomic.Value // what the other member has announced
 	reads         atomic.Int64 // counts the read indexes
 	readErrors    chan error   // fail the next read indexes
 	refusing      atomic.Bool  // raft takes no proposals
@@ -91,20 +86,16 @@ func (f *fakeLeader) Propose(p raftnode.Proposal) error {
 	return nil
 }
 
-// startFakeLeader starts the leader of two quoin members. configure may change it before it runs.
+// startFakeLeader starts a leader that writes checkpoints. configure may change it before it runs.
 func startFakeLeader(t *testing.T, configure ...func(*fakeLeader)) *fakeLeader {
 	core, lines := observer.New(zap.InfoLevel)
 	f := &fakeLeader{leaderChanged: make(chan struct{}, 1), lines: lines, readErrors: make(chan error, 1)}
-	f.software.Store(quoinPeer)
-	cluster := membership.New(store.Discard{}, membership.Options{})
-	cluster.Seed([]membership.Member{{ID: 1}, {ID: 2}})
 	k := &Keeper{
 		ID: 1, Config: config.Default(), Logger: zap.New(core), Stopper: stopper.New(), Node: f, Clock: lease.NewClock(), Store: f,
 		Health: health.New(zap.NewNop()), Reads: f, LeaderChanged: f.leaderChanged, Root: func() auth.Identity { return auth.Identity{} },
-		Topology: topology.View{Cluster: func() *membership.Cluster { return cluster }},
 		AtLeader: func(ctx context.Context, c leadership.Call) error { return c.Local(ctx) },
-		Software: func(uint64) (string, bool) { return f.software.Load().(string), f.software.Load() != unconnectedPeer },
 	}
+	k.Config.Features = config.Features{config.FeatureLeaseCheckpoint: true}
 	k.Proposer = proposal.New(proposal.Deps{
 		Config: k.Config, Stopper: k.Stopper, Meter: stats.New(), Node: f, IDs: proposal.NewIDs(1, time.Now()), Applied: new(applied.Index),
 		Health:     k.Health,
