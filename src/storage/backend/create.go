@@ -35,15 +35,16 @@ func create(o Options) error {
 
 // installFile durably gives the new file its final name, unless another process created that file first.
 func installFile(o Options, scratch string) error {
-	err := os.Link(scratch, o.Path)
+	target := Target(o.Path)
+	err := os.Link(scratch, target)
 	switch {
 	case err == nil || errors.Is(err, fs.ErrExist):
 		err = vfs.OS().Remove(scratch)
 	default: // not every file system has links
-		err = o.Rename(scratch, o.Path)
+		err = o.Rename(scratch, target)
 	}
 	if err != nil {
 		return err
 	}
-	return o.SyncDir(filepath.Dir(o.Path))
+	return o.SyncDir(filepath.Dir(target))
 }

@@ -163,15 +163,16 @@ func (b *Backend) swapIfAsked() bool {
 	b.swaps.Add(1)
 	defer b.swaps.Add(1)
 	tx, err := t.ready()
+	target := Target(b.o.Path)
 	var old *os.File
 	if err == nil && b.o.closeBeforeRename {
 		b.pauseReaders()
 		err = b.db.Close() // waits for open readers
 	} else if err == nil {
-		old = openForShrink(b.o.Path)
+		old = openForShrink(target)
 	}
 	if err == nil {
-		err = b.o.Rename(t.path, b.o.Path)
+		err = b.o.Rename(t.path, target)
 	}
 	if err != nil {
 		_ = old.Close()
@@ -182,7 +183,7 @@ func (b *Backend) swapIfAsked() bool {
 		t.swapped <- errors.Join(err, rerr)
 		return rerr == nil
 	}
-	if err := b.o.SyncDir(filepath.Dir(b.o.Path)); err != nil {
+	if err := b.o.SyncDir(filepath.Dir(target)); err != nil {
 		_ = old.Close()
 		err = fmt.Errorf("backend %s: sync the directory after a defragmentation: %w", b.o.Path, err)
 		tx.release()

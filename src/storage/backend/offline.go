@@ -16,8 +16,8 @@ import (
 // FileSize is the length of a store file, and how much of that is not free pages.
 type FileSize struct{ Bytes, InUseBytes int64 }
 
-// DefragmentFile rewrites the file of a stopped member without its free pages. It writes the copy to temp, in the same
-// directory, and renames it over the file once it is durable. A crash therefore leaves either the old file or the new one. It
+// DefragmentFile rewrites the file of a stopped member without its free pages. It writes the copy to temp, a
+// ScratchPath, and renames it over the file once it is durable. A crash therefore leaves either the old file or the new one. It
 // holds the lock of the old file throughout. On a failure up to the rename, the file is unchanged and temp is removed. On a later
 // failure the file has been replaced, but a crash may undo the rename.
 //
@@ -49,8 +49,9 @@ func DefragmentFile(o Options, temp string, begin func(FileSize)) (before, after
 		err = old.Close()
 		old = nil
 	}
+	target := Target(o.Path)
 	if err == nil {
-		err = o.Rename(temp, o.Path)
+		err = o.Rename(temp, target)
 	}
 	if err != nil {
 		if rerr := vfs.OS().Remove(temp); !errors.Is(rerr, fs.ErrNotExist) {
@@ -58,7 +59,7 @@ func DefragmentFile(o Options, temp string, begin func(FileSize)) (before, after
 		}
 		return before, after, damage.In(o.Path, fmt.Errorf("defragment %s: %w", o.Path, err))
 	}
-	return before, after, o.SyncDir(filepath.Dir(o.Path))
+	return before, after, o.SyncDir(filepath.Dir(target))
 }
 
 // buildBufferBytes is how much of a new file is collected before it is written.

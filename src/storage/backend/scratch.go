@@ -15,6 +15,9 @@ import (
 // scratchPrefix is the name prefix of temporary files. The next start removes them.
 const scratchPrefix = "db.tmp."
 
+// linkedScratchInfix follows the name of a link's target instead. That directory may hold other members' and users' files.
+const linkedScratchInfix = ".quoin-tmp."
+
 // A copy must leave a fraction of its size free on the disk, at most maxReserveBytes. The database keeps growing during the copy,
 // and the WAL must not run out of space because of it. The WAL has preallocated its next segment, which outlasts a small copy.
 const (
@@ -29,7 +32,7 @@ func FreeBytes(dir string) (int64, error) { return vfs.FreeBytes(dir) }
 
 // checkFreeSpace returns an error unless the database's disk has space for the remainder of a copy of the given size.
 func (o Options) checkFreeSpace(size, copied int64) error {
-	free, err := o.FreeBytes(filepath.Dir(o.Path))
+	free, err := o.FreeBytes(filepath.Dir(Target(o.Path)))
 	if err != nil {
 		return fmt.Errorf("get the free disk space: %w", err)
 	}
@@ -39,10 +42,8 @@ func (o Options) checkFreeSpace(size, copied int64) error {
 	return nil
 }
 
-// scratchPath returns a unique temporary path in the database's directory.
-func scratchPath(path string) string {
-	return filepath.Join(filepath.Dir(path), fmt.Sprintf("%s%016x", scratchPrefix, rand.Uint64()))
-}
+// scratchPath returns a unique ScratchPath.
+func scratchPath(path string) string { return ScratchPath(path, fmt.Sprintf("%016x", rand.Uint64())) }
 
 // createUnnamed creates a temporary file in the database's directory and unlinks it at once, if the system allows that.
 func (b *Backend) createUnnamed() (*os.File, error) {

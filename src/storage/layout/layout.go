@@ -28,9 +28,8 @@ const (
 
 // Names in Snap. All but DB have a prefix that makes a member delete them at startup.
 const (
-	DB            = "db"
-	Download      = "tmp-repair.part" // a peer's database, during a repair
-	OfflineDefrag = "db.tmp.offline"  // the output of `quoinutl defrag`
+	DB       = "db"
+	Download = "tmp-repair.part" // a peer's database, during a repair
 )
 
 // MemberDir returns the path of Member.

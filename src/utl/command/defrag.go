@@ -3,7 +3,6 @@ package command
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,7 +10,6 @@ import (
 
 	"quoin.dev/pkg/human"
 	"quoin.dev/storage/backend"
-	"quoin.dev/storage/layout"
 	"quoin.dev/utl/storefile"
 )
 
@@ -54,7 +52,7 @@ func (a *app) defrag(dir string) error {
 	if err := storefile.CheckFormat(db); err != nil { // bbolt would initialize an empty file as a database without keys
 		return err
 	}
-	temp := filepath.Join(filepath.Dir(db), layout.OfflineDefrag)
+	temp := backend.ScratchPath(db, "offline")
 	start := time.Now()
 	stop := func() {}
 	before, after, err := backend.DefragmentFile(backend.Options{Path: db, LockWait: a.fileOptions().LockWait}, temp, func(now backend.FileSize) {

@@ -29,6 +29,7 @@ import (
 	"quoin.dev/server/internal/legacy"
 	"quoin.dev/server/internal/safety/aside"
 	"quoin.dev/server/membership"
+	"quoin.dev/storage/backend"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/wal"
 )
@@ -208,7 +209,7 @@ func (d *Dir) openStore() error {
 		return err
 	}
 	d.removeUnclaimed()
-	return nil
+	return backend.RemoveLinkedScratch(dbPath(d.Config))
 }
 
 // openDirectory creates missing directories and opens the snapshot directory.

@@ -16,6 +16,7 @@ import (
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/safety/aside"
 	"quoin.dev/server/internal/safety/lineage"
+	"quoin.dev/storage/backend"
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/wal"
@@ -150,7 +151,7 @@ func (d *Damage) Install(f Fetched, set aside.Set, o wal.Options) (err error) {
 		return err
 	}
 	if continues {
-		return rename(fsys, f.Path, dbPath(cfg))
+		return installDatabase(fsys, cfg, f.Path)
 	}
 	received := snap.ReceivedPath(cfg.SnapDir(), meta.GetIndex())
 	if err := rename(fsys, f.Path, received); err != nil {
@@ -159,7 +160,7 @@ func (d *Damage) Install(f Fetched, set aside.Set, o wal.Options) (err error) {
 	if err := replaceLog(fsys, cfg, log, state, f.Snapshot); err != nil {
 		return err
 	}
-	return rename(fsys, received, dbPath(cfg))
+	return installDatabase(fsys, cfg, received)
 }
 
 // hasEntry reports whether a log has the entry with an index and a term.
@@ -202,6 +203,13 @@ func endRun(fsys vfs.FS, dir string, position uint64) error {
 		err = file.Save(*stored)
 	}
 	return errors.Join(err, file.Close())
+}
+
+func installDatabase(fsys vfs.FS, cfg *config.Config, from string) error {
+	if err := backend.Install(fsys, from, dbPath(cfg)); err != nil {
+		return fmt.Errorf("member: move the repaired database into place: %w", err)
+	}
+	return nil
 }
 
 // rename renames a file durably within its directory.

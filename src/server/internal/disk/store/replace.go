@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
@@ -103,10 +102,10 @@ func (s *Store) renameDB(from string, keepOld bool) error {
 			return err
 		}
 	}
-	if err := s.FS.Rename(from, s.Path()); err != nil {
+	if err := backend.Install(s.FS, from, s.Path()); err != nil {
 		return fmt.Errorf("move the received database into place: %w", err)
 	}
-	return s.FS.SyncDir(filepath.Dir(s.Path()))
+	return nil
 }
 
 // isBlank reports whether a database file is missing or empty. etcd creates it empty.

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 
 	"quoin.dev/pkg/vfs"
+
+	"quoin.dev/storage/backend"
 )
 
 // copyBytes is the unit in which a file is copied, and so the most that one unreadable sector costs.
@@ -32,11 +34,12 @@ func (s Set) Move(fsys vfs.FS, paths ...string) error {
 }
 
 func (s Set) move(fsys vfs.FS, path string) error {
+	target := s.unusedName(filepath.Base(path))
+	path = backend.Target(path) // a link stays, for the file that replaces this one
 	info, err := fsys.Stat(path)
 	if err != nil {
 		return err
 	}
-	target := s.unusedName(filepath.Base(path))
 	// A rename fails if the WAL has its own disk, and fsys need not be the operating system's at all.
 	native, err := s.FS.Stat(path)
 	renamed := err == nil && os.SameFile(info, native) && fsys.Rename(path, target) == nil
