@@ -30,6 +30,7 @@ func (m *Member) openFence() (err error) {
 	m.fence, err = fence.Open(o, fence.Data{
 		MemberID: m.id, ClusterID: m.clusterID, FS: m.dir.WALOptions.FS, WALDir: m.cfg.WALPath(), Position: m.dir.WAL.Position,
 		Log: m.dir.Log, Applied: m.store.ConsistentIndex(), Bootstraps: len(m.dir.Founders) > 0, Forced: m.dir.Forced(),
+		Volumes: m.dir.Volumes(),
 		Origin: func() (lineage.Origin, error) {
 			revision, hash, err := m.store.Fingerprint()
 			return lineage.Origin{Revision: revision, Hash: hash}, err

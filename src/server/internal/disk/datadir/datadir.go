@@ -85,6 +85,9 @@ type Dir struct {
 // The error for damaged files is a *Damage.
 func Open(deps Deps) (*Dir, error) {
 	d := &Dir{Deps: deps, Log: raft.NewMemoryStorage()}
+	if err := d.checkMounted(); err != nil {
+		return nil, err
+	}
 	if err := d.completeForget(); err != nil {
 		return nil, explainDenied(err)
 	}

@@ -18,6 +18,7 @@ type Data struct {
 	MemberID, ClusterID uint64
 	FS                  vfs.FS
 	WALDir              string
+	Volumes             lineage.Volumes
 	// Position is wal.WAL.Position.
 	Position func() uint64
 	Log      *raft.MemoryStorage
@@ -39,6 +40,7 @@ func Open(o Options, data Data) (*Fence, error) {
 	}
 	state, err := data.state(stored)
 	if err == nil {
+		state.Directory.Volumes = data.Volumes
 		err = file.Save(*state)
 	}
 	if err != nil {

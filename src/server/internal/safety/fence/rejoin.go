@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/server/bootstrap"
+	"quoin.dev/server/internal/safety/lineage"
 	"quoin.dev/server/membership"
 )
 
@@ -76,6 +77,9 @@ func (f *Fence) etcdAmong(members []membership.Member) (obstacle string) {
 
 // checkMayRejoin returns an error if the operator has to replace this member.
 func (f *Fence) checkMayRejoin(members []membership.Member) error {
+	if err := f.checkMounted(); err != nil {
+		return err
+	}
 	obstacle := f.etcdAmong(slices.Concat(members, f.listedByPeers()))
 	if !f.options.AutoRejoin {
 		obstacle = "--auto-rejoin is off"
@@ -89,6 +93,23 @@ func (f *Fence) checkMayRejoin(members []membership.Member) error {
 	return fmt.Errorf("member: this member's raft log lacks entries that it has acknowledged: %w; "+
 		"it cannot rejoin by itself, because %s. Start it with its most recent data directory, or remove it from the cluster, "+
 		"add it again, move %s aside and start it with --initial-cluster-state=existing", f.cause(), obstacle, f.options.DataDir)
+}
+
+// checkMounted returns an error if this member has lost its data only because a volume is not mounted. Its peers remember the volumes.
+func (f *Fence) checkMounted() error {
+	if !f.state.Directory.Lost {
+		return nil
+	}
+	var last *lineage.Directory
+	for _, r := range f.recent() {
+		if seen, known := r.Peers[f.id]; known && (last == nil || seen.Newer(*last)) {
+			last = &seen
+		}
+	}
+	if last == nil {
+		return nil
+	}
+	return f.state.Directory.Volumes.CheckMounted(last.Volumes)
 }
 
 // cause returns what this member has forgotten.

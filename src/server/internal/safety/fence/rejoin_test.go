@@ -105,6 +105,31 @@ func TestNewIncarnationNeedsALeaderWithAQuorum(t *testing.T) {
 	}
 }
 
+func TestRejoinNeedsTheVolumeThatThePeersSawLast(t *testing.T) {
+	root, volume := lineage.Volumes{Data: "/"}, lineage.Volumes{Data: "/var/lib/etcd"}
+	for name, c := range map[string]struct {
+		earlier, last, now lineage.Volumes
+		refused            bool
+	}{
+		"not mounted":                    {earlier: volume, last: volume, now: root, refused: true},
+		"added lately, and not mounted":  {earlier: root, last: volume, now: root, refused: true},
+		"replaced":                       {earlier: volume, last: volume, now: volume},
+		"moved off the volume before":    {earlier: volume, last: root, now: root},
+		"the peers run an older release": {now: root},
+	} {
+		inBubble(t, name, func(t *testing.T, w *WithT) {
+			m, _ := rejoiner(t, 1)
+			earlier := lineage.NewDirectory(0)
+			last := earlier.Restarted(0)
+			earlier.Volumes, last.Volumes, m.state.Directory.Volumes = c.earlier, c.last, c.now
+			m.peers[1].report.Peers[5], m.peers[2].report.Peers[5], m.peers[3].report.Peers[5] = earlier, last, earlier
+			err := m.advanceRejoin(five)
+			w.Expect(err != nil).To(Equal(c.refused), "error: %v", err)
+			w.Expect(m.CatchingUp()).To(Equal(!c.refused))
+		})
+	}
+}
+
 func TestNewIncarnationSupersedesAllKnownOnes(t *testing.T) {
 	for name, terms := range map[string][]uint64{"emptied": {1}, "rolled back": {1, 2}} {
 		inBubble(t, name, func(t *testing.T, w *WithT) {

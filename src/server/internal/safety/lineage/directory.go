@@ -33,6 +33,8 @@ type Directory struct {
 	Served uint64 `json:"served,omitempty"`
 	// Apart lists the IDs of the peers' directories that have the history from which this one was rolled back.
 	Apart []uint64 `json:"apart,omitempty"`
+	// Volumes are those of the latest run.
+	Volumes Volumes `json:"volumes,omitzero"`
 }
 
 // Resume records that a rolled-back majority continued from the longest log.
@@ -87,7 +89,15 @@ func (d Directory) Restarted(position uint64) Directory {
 
 // Renewed returns an incarnation after both d's and the given one, in the same process.
 func (d Directory) Renewed(after uint64) Directory {
-	return Directory{Incarnation: max(d.Incarnation, after) + 1, ID: newID(), Runs: []Run{d.latest()}, Resumed: d.Resumed}
+	return Directory{Incarnation: max(d.Incarnation, after) + 1, ID: newID(), Runs: []Run{d.latest()}, Resumed: d.Resumed, Volumes: d.Volumes}
+}
+
+// Newer reports whether d is of a later incarnation or run than another observation.
+func (d Directory) Newer(other Directory) bool {
+	if d.Incarnation != other.Incarnation {
+		return d.Incarnation > other.Incarnation
+	}
+	return d.latest().Number > other.latest().Number
 }
 
 // continues reports whether d is what has become of an earlier observation.
