@@ -184,7 +184,7 @@ func drawFlags(r *rand.Rand, s Setup) []string {
 		"--max-repairs=1000",
 		"--bcrypt-cost=4",
 	}
-	if interval := pick(r, 2*time.Second, 5*time.Second, 0); interval > 0 { // any value also selects the alarm instead of a repair
+	if interval := pick(r, 2*time.Second, 0, 0); interval > 0 { // any value also selects the alarm instead of a repair
 		flags = append(flags, fmt.Sprint("--corrupt-check-time=", s.stretch(interval)))
 	}
 	return flags

@@ -27,7 +27,7 @@
 //	--log-rotation-config-json            unknown keys and negative numbers are ignored with a warning
 //	--log-outputs                         a slow or closed output never blocks; its lines are dropped and counted
 //	--memory-mlock                        locks the database file, as in etcd; rejected on Windows, where etcd panics
-//	--corrupt-check-time                  if unset: every 12 h, unless compaction hashes were compared in the meantime
+//	--corrupt-check-time                  if unset: hashes in memory are compared every few seconds
 //	--compact-hash-check-time             0 is accepted unless the CompactHashCheck gate is enabled explicitly
 //	--distributed-tracing-...             spans are named after the RPCs; their child spans are specific to quoin
 //	--v2-deprecation                      write-only-drop-data and gone discard v2 keys; etcd ignores the value

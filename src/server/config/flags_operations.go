@@ -34,7 +34,7 @@ func registerOperations(r *registrar, c *Config) {
 	r.section("Corruption checks")
 	r.duration(&c.Storage.CorruptCheckTime, "corrupt-check-time", 0,
 		"Interval at which the leader has all members reread and hash their keys. An explicit 0 disables the check. "+
-			"If the flag is not set, running checksums are compared every 12h, unless a compaction hash check ran in that time. "+
+			"If the flag is not set, running checksums are compared every few seconds while there are writes, within 1% of the time. "+
 			"A value above 0 turns off the self-repair of outvoted data, in favor of the CORRUPT alarm.")
 	r.duration(&c.Storage.CompactHashCheckTime, "compact-hash-check-time", time.Minute,
 		"Interval between compaction hash checks (feature gate CompactHashCheck).")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 
 	"quoin.dev/storage/mvcc"
 )
@@ -32,6 +33,7 @@ type keys struct {
 	hash      uint32
 	compacted int64
 	ahead     bool // it has revisions that this member will never have
+	behind    bool // it lacks revisions of entries that it has applied
 }
 
 // sameRows reports whether two hashes cover the same rows, which depends on the compacted revision. Members older than etcd 3.6
@@ -45,7 +47,7 @@ func (c *Checker) countKeys(hashes map[uint64]mvcc.HashKV, last int64) *comparis
 	v := &comparison{localHash: hashes[c.h.ID], hashes: hashes, keys: map[uint64]keys{}}
 	for id, h := range hashes {
 		if ahead := id != c.h.ID && h.Revision > last; ahead || sameRows(v.localHash, h) {
-			v.keys[id] = keys{h.Hash, h.CompactRevision, ahead}
+			v.keys[id] = keys{hash: h.Hash, compacted: h.CompactRevision, ahead: ahead}
 		}
 	}
 	v.ballot = count(c.h.ID, c.voters(), v.keys, nil)
@@ -59,6 +61,8 @@ func (v *comparison) compared() int { return len(v.keys) - 1 }
 type hasher struct {
 	own func(revision int64) (mvcc.HashKV, error)
 	ask func(ctx context.Context, member uint64, revision int64) (mvcc.HashKV, error)
+	// failureLevel is that of the log line about a peer that gives no hash.
+	failureLevel zapcore.Level
 }
 
 // compare requests the hash at revision from all peers while it computes the local one. With brief, it returns once a majority agrees
@@ -88,7 +92,7 @@ func (c *Checker) hashAt(revision int64, with hasher) func(context.Context, uint
 		}
 		h, err := with.ask(ctx, id, revision)
 		if err != nil {
-			c.h.Logger.Info("failed to get the hash of a peer; skipping it in the corruption check",
+			c.h.Logger.Log(with.failureLevel, "failed to get the hash of a peer; skipping it in the corruption check",
 				zap.String("member-id", fmt.Sprintf("%x", id)), zap.Error(err))
 		}
 		if revision == latestRevision && h.HashRevision == 0 {

@@ -1,11 +1,11 @@
 // Package corrupt detects members whose data differs from the rest of the cluster.
 //
 // Members that have applied the same log must agree on the hash of every revision. They compare hashes at three points: at
-// startup, before serving clients; after a compaction, which leaves a hash behind; and periodically,
-// for clusters that do not compact. The majority's hash is considered correct. Every member checks itself, so that a diverged
+// startup, before serving clients; after a compaction, which leaves a hash behind; and every few
+// seconds while entries are applied. The majority's hash is considered correct. Every member checks itself, so that a diverged
 // member stops serving its data immediately. The leader checks all members and also raises the alarm for others.
 //
-// The hash covers only keys. At startup and periodically, quoin members also compare a State: users, roles, leases, members and alarms.
+// The hash covers only keys. Except after a compaction, quoin members also compare a State: users, roles, leases, members and alarms.
 // README.md has the design.
 //
 // This package is part of quoin's implementation and is not meant for import by other programs.
@@ -16,6 +16,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -55,6 +56,9 @@ type Host struct {
 	ReadIndex func(context.Context) error
 	// Leads reports whether this member leads.
 	Leads func() bool
+	// Leader returns the leader's ID, and RunsEtcd whether a peer is known to run etcd. Only Options.RunningInterval needs them.
+	Leader   func() uint64
+	RunsEtcd func(member uint64) bool
 	// Differs is called when this member's data differs from the majority's.
 	Differs func()
 	// Undecided is called after each round of Initial that shows that a decision may take long. disputed means that a peer has other
@@ -73,11 +77,10 @@ type Options struct {
 	Patience time.Duration
 	// CompactionInterval is the time between attempts to compare the hash of a compaction. 0 disables these checks.
 	CompactionInterval time.Duration
-	// FullInterval is the time between comparisons of the whole store. 0 disables them.
+	// FullInterval is the time between comparisons for which the members read their whole databases. 0 disables them.
 	FullInterval time.Duration
-	// FullWhenIdle skips a full comparison if a compaction hash was compared with every peer within the last FullInterval.
-	// The comparisons that remain use running hashes.
-	FullWhenIdle bool
+	// RunningInterval is the least time between comparisons of the running hashes and the State. 0 disables them.
+	RunningInterval time.Duration
 }
 
 // Checker compares a member with the others.
@@ -90,15 +93,12 @@ type Checker struct {
 
 // New returns a checker. It starts no background work.
 func New(h Host, o Options) *Checker {
-	c := &Checker{h: h, o: o, full: hasher{h.Hash, h.Ask}, running: hasher{h.RunningHash, h.AskRunning}}
+	c := &Checker{h: h, o: o, full: hasher{own: h.Hash, ask: h.Ask}, running: hasher{own: h.RunningHash, ask: h.AskRunning}}
 	if h.RunningHash == nil || h.AskRunning == nil {
 		c.running = c.full
 	}
 	if h.Differs == nil {
 		c.h.Differs = func() {}
-	}
-	if o.FullWhenIdle {
-		c.full = c.running
 	}
 	return c
 }
@@ -114,6 +114,11 @@ const (
 
 // Run compares until ctx ends.
 func (c *Checker) Run(ctx context.Context) {
+	if c.o.RunningInterval > 0 {
+		var continuous sync.WaitGroup
+		defer continuous.Wait()
+		continuous.Go(func() { c.runContinuous(ctx) })
+	}
 	look, full := new(time.Ticker), new(time.Ticker)
 	if c.o.CompactionInterval > 0 {
 		look = time.NewTicker(pollInterval)
@@ -124,15 +129,12 @@ func (c *Checker) Run(ctx context.Context) {
 		defer full.Stop()
 	}
 	var newest compactionCheck
-	var compared time.Time // when the last compaction was compared with every other member
 	for {
 		select {
 		case now := <-look.C:
-			if c.checkCompaction(ctx, &newest, now) {
-				compared = now
-			}
-		case now := <-full.C:
-			if c.h.Leads() && (!c.o.FullWhenIdle || now.Sub(compared) >= c.o.FullInterval) {
+			c.checkCompaction(ctx, &newest, now)
+		case <-full.C:
+			if c.h.Leads() {
 				c.checkFull(ctx)
 			}
 			if c.h.Leads() && c.h.State != nil {
@@ -152,19 +154,19 @@ type compactionCheck struct {
 }
 
 // checkCompaction compares the hash of the newest compaction one poll after it appears. It retries a few times while responses
-// are missing. It reports whether every other member has just agreed.
-func (c *Checker) checkCompaction(ctx context.Context, newest *compactionCheck, now time.Time) (allAgree bool) {
+// are missing.
+func (c *Checker) checkCompaction(ctx context.Context, newest *compactionCheck, now time.Time) {
 	hashes := c.h.Compactions()
 	if len(hashes) == 0 {
-		return false
+		return
 	}
 	own := hashes[len(hashes)-1]
 	if own.HashRevision != newest.hashes[c.h.ID].HashRevision {
 		*newest = compactionCheck{hashes: map[uint64]mvcc.HashKV{c.h.ID: own}, due: now}
-		return false
+		return
 	}
 	if newest.due.IsZero() || now.Before(newest.due) {
-		return false
+		return
 	}
 	others := c.h.Others()
 	missing := slices.DeleteFunc(slices.Clone(others), func(id uint64) bool {
@@ -185,7 +187,7 @@ func (c *Checker) checkCompaction(ctx context.Context, newest *compactionCheck, 
 	}
 	if len(v.diverged()) == 0 {
 		c.h.Logger.Info("finished compaction hash check", zap.Int64("compact-revision", own.HashRevision), zap.Int("number-of-peers-checked", v.compared()))
-		return v.compared() == len(others)
+		return
 	}
 	c.log(v, v.diverged())
 	switch open := v.tied && !v.complete(); {
@@ -194,7 +196,6 @@ func (c *Checker) checkCompaction(ctx context.Context, newest *compactionCheck, 
 	case !open, c.h.Leads(): // a follower may be the only member that cannot get it
 		c.raise(ctx, v.diverged())
 	}
-	return false
 }
 
 // checkFull compares the hash of the whole store. Only the leader runs it. It also detects a member that is ahead of the

@@ -311,22 +311,6 @@ func TestFullComparison(t *testing.T) {
 	}
 }
 
-// What the clock asks for costs a walk over all rows; a compaction of the same time has paid for it already.
-func TestIdleComparison(t *testing.T) {
-	o := Options{FullInterval: 12 * time.Hour, FullWhenIdle: true, CompactionInterval: time.Minute}
-	play(t, func() *world { return three(1, 1, 1) }, o, func(g *GomegaWithT, w *world) {
-		w.set(func() { w.leads = true })
-		w.pass(6 * time.Hour)
-		w.set(func() { w.compactions = []mvcc.HashKV{same(1)} })
-		w.pass(time.Hour)
-		g.Expect(w.asked).To(HaveLen(2))
-		w.pass(6 * time.Hour)
-		g.Expect(w.asked).To(HaveLen(2), "that was enough")
-		w.pass(12 * time.Hour)
-		g.Expect(w.asked).To(HaveLen(4))
-	})
-}
-
 func TestSingleMemberHashesNothingAtStartup(t *testing.T) {
 	h := three(1, 1, 1).host()
 	h.Others = func() []uint64 { return nil }
@@ -410,18 +394,6 @@ func TestFullComparisonAvoidsTheRevisionOfACompaction(t *testing.T) {
 		w.now, w.compactions = now, []mvcc.HashKV{same(1)}
 		New(w.host(), Options{Patience: time.Hour}).checkFull(t.Context())
 		NewWithT(t).Expect(w.asked).To(ContainElement(HavePrefix(want)))
-	}
-}
-
-func TestOnlyARequestedFullComparisonReadsTheDatabase(t *testing.T) {
-	for _, idle := range []bool{false, true} {
-		g, stored, running := NewWithT(t), three(2, 1, 1), three(1, 1, 1).host()
-		host := stored.host()
-		host.RunningHash, host.AskRunning = running.Hash, running.Ask
-		c := New(host, Options{Patience: time.Hour, FullWhenIdle: idle})
-		g.Expect(c.Initial(t.Context())).To(Succeed())
-		c.checkFull(t.Context())
-		g.Expect(stored.differs == 0).To(Equal(idle))
 	}
 }
 

@@ -56,6 +56,9 @@ type stateRound struct {
 	ballot
 }
 
+// keysOnly reports whether a peer has responded that it does not compare states.
+func (r *stateRound) keysOnly(member uint64) bool { return errors.Is(r.errors[member], ErrNoState) }
+
 // countStates counts the binding parts. A member that compares only keys is excused.
 func (c *Checker) countStates(own State, got responses[State]) ballot {
 	binding, excused := map[uint64]State{c.h.ID: own.binding()}, map[uint64]bool{}
@@ -128,18 +131,19 @@ func (c *Checker) checkState(ctx context.Context) {
 
 // logStates logs how each peer differs from this member.
 func (c *Checker) logStates(r *stateRound) {
-	own := r.values[c.h.ID]
 	for _, id := range c.h.Others() {
-		theirs, responded := r.values[id]
-		if !responded || theirs == own {
-			continue
+		if theirs, responded := r.values[id]; responded && theirs != r.values[c.h.ID] {
+			c.logState(r, id)
 		}
-		logger := c.h.Logger.With(zap.String("member-id", fmt.Sprintf("%x", id)), zap.Uint64("raft-index", r.index))
-		if parts := own.differences(theirs); len(parts) > 0 {
-			logger.Error("found data inconsistency with a peer outside the keys", zap.Strings("different-parts", parts))
-		} else {
-			logger.Warn("a peer has other password hashes, another auth revision or other member attributes; older etcd releases leave " +
-				"such differences")
-		}
+	}
+}
+
+func (c *Checker) logState(r *stateRound, peer uint64) {
+	logger := c.h.Logger.With(zap.String("member-id", fmt.Sprintf("%x", peer)), zap.Uint64("raft-index", r.index))
+	if parts := r.values[c.h.ID].differences(r.values[peer]); len(parts) > 0 {
+		logger.Error("found data inconsistency with a peer outside the keys", zap.Strings("different-parts", parts))
+	} else {
+		logger.Warn("a peer has other password hashes, another auth revision or other member attributes; older etcd releases leave " +
+			"such differences")
 	}
 }

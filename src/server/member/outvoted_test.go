@@ -48,6 +48,7 @@ func divergedTrio(t *testing.T, leader int, adapt func(*config.Config)) *trio {
 func TestOutvotedMemberRepairsItself(t *testing.T) {
 	t.Parallel()
 	for name, notice := range map[string]func(*testing.T, *trio){
+		"nothing":    func(*testing.T, *trio) {},
 		"compaction": func(t *testing.T, c *trio) { c.members[1].compact(t, 3) },
 		"restart": func(t *testing.T, c *trio) {
 			c.stop(0)

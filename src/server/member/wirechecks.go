@@ -21,8 +21,8 @@ import (
 	"quoin.dev/storage/mvcc"
 )
 
-// idleCompareInterval is the default interval of the full corruption check in a cluster that never compacts.
-const idleCompareInterval = 12 * time.Hour
+// compareInterval is the least time between two comparisons of the running hashes.
+const compareInterval = 5 * time.Second
 
 func (m *Member) wireChecks() {
 	m.monitor = &health.Monitor{
@@ -51,7 +51,7 @@ func (m *Member) newCorruptionCheck() *corrupt.Checker {
 		o.CompactionInterval = m.cfg.Storage.CompactHashCheckTime
 	}
 	if !m.cfg.Explicit("corrupt-check-time") && o.FullInterval == 0 {
-		o.FullInterval, o.FullWhenIdle = idleCompareInterval, true
+		o.RunningInterval = compareInterval
 	}
 	return corrupt.New(corrupt.Host{
 		ID:          m.id,
@@ -68,12 +68,19 @@ func (m *Member) newCorruptionCheck() *corrupt.Checker {
 		AskState:    m.peerState,
 		ReadIndex:   m.reads.Wait,
 		Leads:       m.leads,
+		Leader:      m.node.Leader,
+		RunsEtcd:    m.runsEtcd,
 		Differs:     m.suspect,
 		Undecided:   m.standing.Undecided,
 		Disputed:    func() bool { return m.standing.State().Status != standing.Sound },
 		Alarm:       m.raiseCorrupt,
 		Logger:      m.logger,
 	}, o)
+}
+
+func (m *Member) runsEtcd(peer uint64) bool {
+	software, known := m.transport.Software(peer)
+	return known && software == ""
 }
 
 // peerHash returns a function that gets the hash at a revision from another member.
