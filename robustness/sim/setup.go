@@ -136,6 +136,9 @@ func SetupOf(p *plan.Plan) Setup {
 	if s.Bulk = r.IntN(6) == 0 && !hasKind(s.Load, "auth", "large") && !s.slow() && s.Members <= 3; s.Bulk {
 		s.Load = append(s.Load, bulkWriter)
 	}
+	if r.IntN(4) == 0 {
+		s.Flags = append(s.Flags, "--feature-gates=LeaseCheckpoint=true")
+	}
 	s.Second = drawSecond(p.Seed, s)
 	return s
 }
