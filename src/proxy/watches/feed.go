@@ -170,6 +170,16 @@ func (f *feed) read(w *watcher) readResult {
 	return n
 }
 
+// reachedBy returns the header of a progress notification for a watcher, or nil if it has unread events or starts in the future.
+func (f *feed) reachedBy(w *watcher) *pb.ResponseHeader {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.last == nil || w.cursor < f.history.end() || w.next > f.seen+1 || f.seen > f.last.Revision {
+		return nil
+	}
+	return f.header()
+}
+
 // publish appends whole revisions to the history and wakes the readers. batches may be empty.
 func (f *feed) publish(batches []*batch) {
 	if len(batches) == 0 {

@@ -70,7 +70,8 @@ func (f *feed) terminationFor(err error, unreachable time.Duration) *termination
 	switch {
 	case errors.As(err, &c):
 		// Fail the whole stream, as a member restart does. The client then authenticates again and resumes its watches.
-		if reason := c.reply.CancelReason; reason == rpctypes.ErrGRPCInvalidAuthToken.Error() || reason == rpctypes.ErrGRPCAuthOldRevision.Error() {
+		switch c.reply.CancelReason {
+		case rpctypes.ErrGRPCInvalidAuthToken.Error(), rpctypes.ErrGRPCAuthOldRevision.Error(), rpctypes.ErrGRPCUserEmpty.Error():
 			return &termination{err: errTokenExpired}
 		}
 		return &termination{reply: c.reply, resumeRevision: c.resumeRevision}

@@ -1,6 +1,7 @@
 package watches
 
 import (
+	"errors"
 	"sync"
 
 	"google.golang.org/grpc"
@@ -205,6 +206,9 @@ func (s *stream) deliverTo(w *watcher) error {
 // end handles the termination of a feed for a watcher that has read all its events.
 func (s *stream) end(w *watcher, e *termination) error {
 	switch {
+	case errors.Is(e.err, errTokenExpired):
+		s.sendResumePoints()
+		return e.err
 	case e.err != nil:
 		return e.err
 	case e.resumeRevision > 0 && w.next >= e.resumeRevision:
@@ -212,6 +216,19 @@ func (s *stream) end(w *watcher, e *termination) error {
 		return nil
 	}
 	return s.cancel(w, e.reply)
+}
+
+// sendResumePoints tells a Go client how far each of its watches has got, before it logs in again. It would otherwise resume them after
+// their last events, which may be compacted.
+func (s *stream) sendResumePoints() {
+	if len(metadata.ValueFromIncomingContext(s.client.Context(), rpctypes.MetadataClientAPIVersionKey)) == 0 {
+		return
+	}
+	for _, w := range s.watchers {
+		if h := w.feed.reachedBy(w); h != nil {
+			_ = s.client.Send(&pb.WatchResponse{Header: h, WatchId: w.id}) // the stream ends anyway
+		}
+	}
 }
 
 func (s *stream) move(w *watcher) {

@@ -59,6 +59,15 @@ func (v *View) Read(who Identity, key, end []byte) error {
 	return s.read(key, end)
 }
 
+// Write authorizes a change of a range.
+func (v *View) Write(who Identity, key, end []byte) error {
+	if !v.enabled {
+		return nil
+	}
+	s := sender{v: v, who: who}
+	return s.write(key, end)
+}
+
 // Txn authorizes a transaction that does not go through the log.
 func (v *View) Txn(who Identity, r *pb.TxnRequest) error {
 	if !v.enabled {
@@ -101,7 +110,7 @@ func (v *View) ReadKeys(who Identity, keys [][]byte) error {
 }
 
 // Root authorizes an operation that requires the root role. It checks the user's current roles, so the auth revision of the
-// credentials does not matter.
+// credentials does not matter. That matches etcd, as Decide must. Current rejects the credentials of an earlier password.
 func (v *View) Root(who Identity) error {
 	u := v.users[who.User]
 	switch {
@@ -144,9 +153,10 @@ func (v *View) OfRole(who Identity, role string) error {
 
 // MayShow checks whether the result of a read may be returned, since users or roles may have changed after allowed approved it.
 // In that case a client with a token must get a new one and retry. A certificate stays valid, so MayShow calls allowed again.
+// It also does for an anonymous client, since authentication may have been enabled.
 func (v *View) MayShow(who Identity, allowed func(*View, Identity) error) error {
 	err := v.Seen(who)
-	if err != nil && who.Certificate {
+	if err != nil && who.Certificate || v.enabled && who.User == "" {
 		return allowed(v, who)
 	}
 	return err

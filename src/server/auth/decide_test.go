@@ -162,7 +162,7 @@ func TestDecisionsAreThoseOfTheParts(t *testing.T) {
 				row.Roles = append(row.Roles, name)
 			}
 		}
-		v.users["u"] = newUser(row)
+		v.users["u"] = newUser(row, firstRevision)
 		leases := hung{1: {randomKey(w.Rand, 1)}, 2: {randomKey(w.Rand, 1), randomKey(w.Rand, 1)}}
 		for range 100 {
 			request := w.request(4)
@@ -251,7 +251,7 @@ func TestDecisionsNeedNoMemory(t *testing.T) {
 	}
 	v := &View{
 		enabled: true, revision: 5, roles: map[string]*authpb.Role{"r": role},
-		users: map[string]*user{"u": newUser(&authpb.User{Name: []byte("u"), Roles: []string{"r"}})},
+		users: map[string]*user{"u": newUser(&authpb.User{Name: []byte("u"), Roles: []string{"r"}}, firstRevision)},
 	}
 	r := entry(&pb.PutRequest{Key: []byte("k02500"), PrevKv: true})
 	key, end := []byte("k00000"), []byte("k00001")

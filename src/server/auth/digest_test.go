@@ -13,7 +13,7 @@ func TestDigests(t *testing.T) {
 	digest := func(enabled bool, password string, permissions ...*authpb.Permission) uint64 {
 		access, _ := (&View{
 			enabled: enabled, revision: uint64(len(password)),
-			users: map[string]*user{"u": newUser(&authpb.User{Name: []byte("u"), Password: []byte(password)})},
+			users: map[string]*user{"u": newUser(&authpb.User{Name: []byte("u"), Password: []byte(password)}, firstRevision)},
 			roles: map[string]*authpb.Role{"r": {Name: []byte("r"), KeyPermission: permissions}},
 		}).Digests()
 		return uint64(access)
@@ -33,7 +33,7 @@ func TestDigestsCoverEveryRowOnce(t *testing.T) {
 	read, write := permission(authpb.Permission_READ, "k", ""), permission(authpb.Permission_WRITE, "k", "l")
 	access, rest := (&View{
 		enabled: true, revision: 9,
-		users: map[string]*user{"u": newUser(&authpb.User{Name: u, Password: []byte("hash"), Roles: []string{"r"}})},
+		users: map[string]*user{"u": newUser(&authpb.User{Name: u, Password: []byte("hash"), Roles: []string{"r"}}, firstRevision)},
 		roles: map[string]*authpb.Role{
 			"r": {Name: r, KeyPermission: []*authpb.Permission{read, write, read}},
 			"s": {Name: s, KeyPermission: []*authpb.Permission{read}},

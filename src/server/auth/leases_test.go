@@ -37,7 +37,7 @@ func TestLeaseCheckIsExactAndVisitsOneKeyPerRange(t *testing.T) {
 			end := []string{"", openEnd, key(), key(), key()}[r.IntN(5)]
 			role.KeyPermission = append(role.KeyPermission, permission(authpb.Permission_Type(r.IntN(3)), key(), end))
 		}
-		u, who := newUser(&authpb.User{Roles: []string{"r"}}), Identity{User: "u", Revision: uint64(min(r.IntN(20), 2))}
+		u, who := newUser(&authpb.User{Roles: []string{"r"}}, firstRevision), Identity{User: "u", Revision: uint64(min(r.IntN(20), 2))}
 		v := &View{enabled: true, revision: 2, users: map[string]*user{"u": u}, roles: map[string]*authpb.Role{"r": role}}
 		s := sender{v: v, who: who}
 		whole, single := v.WriteLease, s.write

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"bytes"
+	"context"
 	"sync/atomic"
 
 	"quoin.dev/api/authpb"
@@ -22,8 +23,16 @@ type Store struct {
 // New returns a store with no users and authentication disabled. Call Load to read the stored state.
 func New(tokens TokenProvider) *Store {
 	s := &Store{tokens: tokens}
-	s.view.Store(&View{revision: firstRevision, users: map[string]*user{}, roles: map[string]*authpb.Role{}})
+	s.install(&View{revision: firstRevision, users: map[string]*user{}, roles: map[string]*authpb.Role{}})
 	return s
+}
+
+// install makes next the current view.
+func (s *Store) install(next *View) {
+	next.lifetime, next.end = context.WithCancel(context.Background())
+	if last := s.view.Swap(next); last != nil {
+		last.end()
+	}
 }
 
 // View returns the current users, roles and enabled flag.
@@ -42,9 +51,6 @@ func (s *Store) Load(stored schema.Reader, rows schema.Writer) error {
 	if err != nil {
 		return err
 	}
-	for _, u := range users {
-		next.users[string(u.Name)] = newUser(u)
-	}
 	for _, r := range roles {
 		next.roles[string(r.Name)] = r
 	}
@@ -52,18 +58,22 @@ func (s *Store) Load(stored schema.Reader, rows schema.Writer) error {
 		next.revision = firstRevision // goes to disk with the first batch
 		schema.PutAuthRevision(rows, next.revision)
 	}
-	last := s.View()
-	s.rows = rows
-	s.view.Store(next)
-	if !next.enabled {
-		s.tokens.Disable()
-		return nil
+	for _, u := range users {
+		next.users[string(u.Name)] = newUser(u, next.revision)
 	}
-	s.tokens.Enable()
-	for name, u := range last.users {
-		if now := next.users[name]; now == nil || !bytes.Equal(now.row.Password, u.row.Password) {
+	for name, u := range s.View().users {
+		if now := next.users[name]; now != nil && bytes.Equal(now.row.Password, u.row.Password) {
+			now.since = min(u.since, now.since)
+		} else {
 			s.tokens.Forget(name)
 		}
+	}
+	s.rows = rows
+	s.install(next)
+	if next.enabled {
+		s.tokens.Enable()
+	} else {
+		s.tokens.Disable()
 	}
 	return nil
 }
@@ -72,7 +82,7 @@ func (s *Store) Load(stored schema.Reader, rows schema.Writer) error {
 func (s *Store) publish(next *View) {
 	next.revision++
 	schema.PutAuthRevision(s.rows, next.revision)
-	s.view.Store(next)
+	s.install(next)
 }
 
 // Enable enables authentication. It is idempotent. Errors: ErrRootUserNotExist, ErrRootRoleNotExist.
@@ -90,7 +100,7 @@ func (s *Store) Enable() error {
 	next.enabled = true
 	schema.PutAuthEnabled(s.rows, true)
 	s.tokens.Enable()
-	s.view.Store(next)
+	s.install(next)
 	return nil
 }
 
@@ -101,6 +111,9 @@ func (s *Store) Disable() {
 		return
 	}
 	next.enabled = false
+	for name, u := range next.users { // everybody may do everything, which UnchangedFor must see
+		next.users[name] = newUser(u.row, u.since)
+	}
 	schema.PutAuthEnabled(s.rows, false)
 	s.publish(next)
 	s.tokens.Disable()

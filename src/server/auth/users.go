@@ -38,14 +38,21 @@ func (s *Store) AddUser(r *pb.AuthUserAddRequest) error {
 		row.Password = hash
 	}
 	next := v.clone()
-	s.setUser(next, row)
+	s.setLogin(next, row)
 	s.publish(next)
 	return nil
 }
 
-// setUser puts the row of a user into a view that is being changed.
+// setUser replaces the row of a user in a view that is being changed.
 func (s *Store) setUser(next *View, row *authpb.User) {
-	next.users[string(row.Name)] = newUser(row)
+	name := string(row.Name)
+	next.users[name] = newUser(row, next.users[name].since)
+	schema.PutUser(s.rows, row)
+}
+
+// setLogin is setUser for a new user or password. Credentials are valid from the revision that publish will assign.
+func (s *Store) setLogin(next *View, row *authpb.User) {
+	next.users[string(row.Name)] = newUser(row, next.revision+1)
 	schema.PutUser(s.rows, row)
 }
 
@@ -62,8 +69,8 @@ func (s *Store) DeleteUser(name string) error {
 	next := v.clone()
 	delete(next.users, name)
 	schema.DeleteUser(s.rows, name)
+	s.tokens.Forget(name) // first, so that no lookup gives such a token the new revision
 	s.publish(next)
-	s.tokens.Forget(name)
 	return nil
 }
 
@@ -84,9 +91,9 @@ func (s *Store) ChangePassword(r *pb.AuthUserChangePasswordRequest) error {
 		row.Password = hash
 	}
 	next := v.clone()
-	s.setUser(next, row)
+	s.setLogin(next, row)
+	s.tokens.Forget(r.Name) // first, as in DeleteUser
 	s.publish(next)
-	s.tokens.Forget(r.Name)
 	return nil
 }
 

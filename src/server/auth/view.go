@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"sync"
@@ -18,6 +19,10 @@ type View struct {
 	revision uint64
 	users    map[string]*user
 	roles    map[string]*authpb.Role
+
+	// lifetime ends when the store replaces this view.
+	lifetime context.Context
+	end      context.CancelFunc
 }
 
 // user is a user's row and the grants of its roles, which are computed on first use. The struct is replaced when one of the roles
@@ -25,13 +30,16 @@ type View struct {
 type user struct {
 	row    *authpb.User
 	isRoot bool
+	// since is the auth revision at which the user was created or got its password. It is not stored: for a user who was loaded, it
+	// is the revision of that load.
+	since uint64
 
 	resolve sync.Once
 	grants  grants // once resolved
 }
 
-func newUser(row *authpb.User) *user {
-	return &user{row: row, isRoot: slices.Contains(row.Roles, Root)}
+func newUser(row *authpb.User, since uint64) *user {
+	return &user{row: row, isRoot: slices.Contains(row.Roles, Root), since: since}
 }
 
 // grantsOf returns what the roles of a user grant.
@@ -57,7 +65,7 @@ func (v *View) clone() *View {
 func (v *View) invalidateGrants(role string) {
 	for name, u := range v.users {
 		if slices.Contains(u.row.Roles, role) {
-			v.users[name] = newUser(u.row)
+			v.users[name] = newUser(u.row, u.since)
 		}
 	}
 }

@@ -16,7 +16,7 @@ type Credentials = access.Credentials
 func (m *Member) Auth() *auth.View { return m.store.Auth.View() }
 
 // Identify returns the sender of a request. The identity is empty without credentials, or while authentication is disabled.
-// Error: auth.ErrInvalidAuthToken.
+// Errors: auth.ErrInvalidAuthToken, auth.ErrAuthOldRevision.
 func (m *Member) Identify(ctx context.Context, c Credentials) (auth.Identity, error) {
 	return m.access.Identify(ctx, c)
 }
@@ -24,6 +24,11 @@ func (m *Member) Identify(ctx context.Context, c Credentials) (auth.Identity, er
 // Permit runs a permission check. A denial is checked again after a read index, because the local view may be stale.
 func (m *Member) Permit(ctx context.Context, who auth.Identity, allowed func(*auth.View, auth.Identity) error) error {
 	return m.access.Permit(ctx, who, allowed)
+}
+
+// Confirm checks after a read index that who has logged in with the user's present password. It needs a quorum.
+func (m *Member) Confirm(ctx context.Context, who auth.Identity) error {
+	return m.access.Confirm(ctx, who)
 }
 
 // Attached looks up the keys of leases in the applied state.

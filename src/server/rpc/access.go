@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"path"
 
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
@@ -110,21 +111,38 @@ func ruleOf(method string, request any) rule {
 // access checks requests against the rules table.
 type access struct{ identity }
 
-// check performs the authorization that does not depend on the keys in the request.
-func (a access) check(ctx context.Context, method string, request any) error {
+// check performs the authorization that does not depend on the keys in the request. It returns the caller if it needed to know it.
+func (a access) check(ctx context.Context, method string, request any) (auth.Identity, error) {
 	if !a.m.Auth().Enabled() {
-		return nil
+		return auth.Identity{}, nil
 	}
 	r := ruleOf(method, request)
 	if r == checkedByService || r == skipAuth {
-		return nil
+		return auth.Identity{}, nil
 	}
 	who, err := a.caller(ctx)
 	if err != nil || r == optionalAuth {
-		return err
+		return who, err
 	}
 	if r == anyUser {
-		return a.m.Permit(ctx, who, (*auth.View).Anyone)
+		return who, a.m.Permit(ctx, who, (*auth.View).Anyone)
 	}
-	return a.m.Permit(ctx, who, (*auth.View).Root)
+	err = a.m.Permit(ctx, who, (*auth.View).Root)
+	if err == nil && changesCluster(method) {
+		err = a.m.Confirm(ctx, who)
+	}
+	return who, err
+}
+
+// changesCluster reports whether a method of root needs a quorum anyway. The others must work on a member that is cut off.
+func changesCluster(method string) bool {
+	switch method {
+	case pb.KV_Compact_FullMethodName, pb.Maintenance_Alarm_FullMethodName,
+		pb.Maintenance_MoveLeader_FullMethodName, pb.Maintenance_Downgrade_FullMethodName:
+		return true
+	case pb.Auth_UserList_FullMethodName, pb.Auth_RoleList_FullMethodName: // they identify the caller after their own read index
+		return false
+	}
+	service := path.Dir(method)[1:]
+	return service == pb.Auth_ServiceDesc.ServiceName || service == pb.Cluster_ServiceDesc.ServiceName
 }

@@ -10,6 +10,8 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/mvccpb"
 	"quoin.dev/api/v3electionpb"
+
+	"quoin.dev/server/auth"
 )
 
 // Election errors.
@@ -31,9 +33,12 @@ func waiterOf(k *v3electionpb.LeaderKey) waiter {
 
 // Campaign waits until the caller leads.
 func (s *electionServer) Campaign(ctx context.Context, r *v3electionpb.CampaignRequest) (*v3electionpb.CampaignResponse, error) {
-	l := waitQueue{s.kv, string(r.Name)}
+	l, err := s.kv.openQueue(ctx, r.Name)
+	if err != nil {
+		return nil, err
+	}
 	var response *v3electionpb.CampaignResponse
-	err := l.withLease(ctx, r.Lease, func(lease int64) error {
+	err = l.withLease(ctx, r.Lease, func(lease int64) error {
 		var (
 			p    waiter
 			held *mvccpb.KeyValue
@@ -123,7 +128,11 @@ func (s *electionServer) Leader(ctx context.Context, r *v3electionpb.LeaderReque
 
 // Observe sends the leader, and then every change of the leader or of its value. It sends nothing while there is no leader.
 func (s *electionServer) Observe(r *v3electionpb.LeaderRequest, stream grpc.ServerStreamingServer[v3electionpb.LeaderResponse]) error {
-	l, ctx := waitQueue{s.kv, string(r.Name)}, stream.Context()
+	ctx := stream.Context()
+	l, err := s.kv.openQueue(ctx, r.Name)
+	if err != nil {
+		return err
+	}
 	var last *mvccpb.KeyValue // that was sent
 	for {
 		kv, header, err := l.first(ctx)
@@ -132,7 +141,7 @@ func (s *electionServer) Observe(r *v3electionpb.LeaderRequest, stream grpc.Serv
 		}
 		from := header.Revision + 1
 		if kv == nil {
-			err = l.watch(ctx, l.prefix(), l.end(), from, func(e *mvccpb.Event) (bool, error) {
+			err = l.watch(ctx, l.prefix(), l.end(), from, (*auth.View).Read, func(e *mvccpb.Event) (bool, error) {
 				return e.Type == mvccpb.Event_PUT, nil
 			})
 		} else {
@@ -143,7 +152,7 @@ func (s *electionServer) Observe(r *v3electionpb.LeaderRequest, stream grpc.Serv
 					return err
 				}
 			}
-			err = l.watch(ctx, kv.Key, nil, from, func(e *mvccpb.Event) (bool, error) {
+			err = l.watch(ctx, kv.Key, nil, from, (*auth.View).Read, func(e *mvccpb.Event) (bool, error) {
 				if e.Type == mvccpb.Event_DELETE {
 					return true, nil
 				}

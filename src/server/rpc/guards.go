@@ -68,7 +68,7 @@ func (g *guards) unary(ctx context.Context, request any, info *grpc.UnaryServerI
 		g.access.reportStatusDetails(ctx, request, false)
 		return nil, err
 	}
-	if err := g.access.check(ctx, info.FullMethod, request); err != nil {
+	if _, err := g.access.check(ctx, info.FullMethod, request); err != nil {
 		return nil, toWire(err)
 	}
 	g.access.reportStatusDetails(ctx, request, true)
@@ -79,8 +79,12 @@ func (g *guards) unary(ctx context.Context, request any, info *grpc.UnaryServerI
 func (g *guards) stream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	return g.redirects.stream(server, stream, info.FullMethod, func(server any, stream grpc.ServerStream) error {
 		return g.leader.stream(server, stream, info, func(server any, stream grpc.ServerStream) error {
-			if err := g.access.check(stream.Context(), info.FullMethod, nil); err != nil {
+			who, err := g.access.check(stream.Context(), info.FullMethod, nil)
+			if err != nil {
 				return toWire(err)
+			}
+			if ruleOf(info.FullMethod, nil) == onlyRoot {
+				stream = rootStream{stream, g.access.identity, who}
 			}
 			return handler(server, stream)
 		})

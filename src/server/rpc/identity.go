@@ -31,10 +31,16 @@ type identity struct {
 	certificates bool
 	// audited means that the user is stored for the request's audit record.
 	audited bool
+	// pinned is the caller of one call that waits, or nil. Its later steps do not look at the token again.
+	pinned *auth.Identity
 }
 
-// caller returns the identity behind a request. It is nearly free while authentication is off. Error: auth.ErrInvalidAuthToken.
+// caller returns the identity behind a request. It is nearly free while authentication is off. Errors: those of Member.Identify
+// and, if the caller is pinned, of View.Renew.
 func (i identity) caller(ctx context.Context) (auth.Identity, error) {
+	if i.pinned != nil {
+		return i.renew(ctx, i.m.Auth(), *i.pinned)
+	}
 	if !i.m.Auth().Enabled() {
 		return auth.Identity{}, nil
 	}

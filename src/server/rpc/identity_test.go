@@ -85,7 +85,7 @@ func TestNobodyIsAskedWhileAuthenticationIsOff(t *testing.T) {
 		if _, err := who.caller(ctx); err != nil {
 			t.Error(err)
 		}
-		if err := check.check(ctx, "/etcdserverpb.KV/Put", nil); err != nil {
+		if _, err := check.check(ctx, "/etcdserverpb.KV/Put", nil); err != nil {
 			t.Error(err)
 		}
 		if err := s.m.Auth().Read(auth.Identity{}, []byte("k"), nil); err != nil {

@@ -20,9 +20,12 @@ type lockServer struct {
 // Lock waits until the caller has the lock. The create revision of the key that it returns is a fencing token: it is larger
 // for each holder than for all before.
 func (s *lockServer) Lock(ctx context.Context, r *v3lockpb.LockRequest) (*v3lockpb.LockResponse, error) {
-	l := waitQueue{s.kv, string(r.Name)}
+	l, err := s.kv.openQueue(ctx, r.Name)
+	if err != nil {
+		return nil, err
+	}
 	var response *v3lockpb.LockResponse
-	err := l.withLease(ctx, r.Lease, func(lease int64) error {
+	err = l.withLease(ctx, r.Lease, func(lease int64) error {
 		var p waiter
 		err := retryOnLeaderFailure(ctx, func() (err error) {
 			p, _, err = l.enter(ctx, lease, nil)

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"io"
@@ -33,7 +34,7 @@ func (s *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerSt
 	if err != nil {
 		return toWire(err)
 	}
-	return toWire(errors.Join(sendDatabase(db, stream), db.Close()))
+	return toWire(cmp.Or(sendDatabase(db, stream), db.Close()))
 }
 
 // sendDatabase sends db and then its checksum.

@@ -10,6 +10,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/apply"
+	"quoin.dev/server/auth"
 	"quoin.dev/server/member"
 	"quoin.dev/storage/mvcc"
 )
@@ -34,11 +35,12 @@ func (s *kvServer) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingSe
 	if err != nil {
 		return toWire(err)
 	}
+	mayRead := func(v *auth.View, who auth.Identity) error { return v.Read(who, r.Key, r.RangeEnd) }
 	c := chunks{s: s, request: r, options: apply.RangeOptions(r), key: r.Key, keys: firstChunkKeys}
 	for {
 		reply, last, err := c.next(ctx)
 		if err == nil {
-			if err = s.recheckRead(who, r.Key, r.RangeEnd); err != nil {
+			if err = s.recheck(ctx, who, mayRead); err != nil {
 				reply.free()
 			}
 		}

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,6 +43,22 @@ func (l waitQueue) end() []byte { return []byte(l.name + "0") }
 
 func (l waitQueue) member() *member.Member { return l.kv.m }
 
+// openQueue returns the queue for a call that waits. The call outlasts its token, but not its permissions.
+func (s *kvServer) openQueue(ctx context.Context, name []byte) (waitQueue, error) {
+	who, err := s.caller(ctx)
+	if err != nil {
+		return waitQueue{}, withUnknownCode(toWire(err))
+	}
+	return waitQueue{s, string(name)}.as(who), nil
+}
+
+// as returns the queue with all its operations done on behalf of who.
+func (l waitQueue) as(who auth.Identity) waitQueue {
+	l.kv = new(*l.kv)
+	l.kv.pinned = &who
+	return l
+}
+
 // enter adds a waiter with the given lease and value. If the lease already has one, enter returns it unchanged, with its KeyValue.
 func (l waitQueue) enter(ctx context.Context, lease int64, value []byte) (waiter, *mvccpb.KeyValue, error) {
 	p := waiter{key: fmt.Sprintf("%s/%x", l.name, lease), lease: lease}
@@ -70,6 +87,16 @@ func (p waiter) created(revision int64) *pb.Compare {
 	}
 }
 
+// mayHold authorizes what the waiter has done to enter the queue.
+func (p waiter) mayHold(v *auth.View, who auth.Identity) error {
+	return v.Write(who, []byte(p.key), nil)
+}
+
+// mayWait authorizes the waiter's watch of its predecessor.
+func (p waiter) mayWait(v *auth.View, who auth.Identity, key, end []byte) error {
+	return cmp.Or(v.Read(who, key, end), p.mayHold(v, who))
+}
+
 // await blocks until p is first in the queue and returns the header of the read that showed it. holds is false if p's key has
 // been deleted by then. On error, await removes p from the queue.
 func (l waitQueue) await(ctx context.Context, p waiter) (header *pb.ResponseHeader, holds bool, err error) {
@@ -95,9 +122,13 @@ func (l waitQueue) await(ctx context.Context, p waiter) (header *pb.ResponseHead
 		}
 		front := r.Responses[0].GetResponseRange().Kvs
 		if len(front) == 0 {
-			return r.Header, true, nil
+			who, err := l.kv.caller(ctx)
+			if err == nil {
+				err = l.kv.recheck(ctx, who, p.mayHold)
+			}
+			return r.Header, err == nil, toWire(err)
 		}
-		err = l.watch(ctx, front[0].Key, nil, r.Header.Revision+1, func(e *mvccpb.Event) (bool, error) {
+		err = l.watch(ctx, front[0].Key, nil, r.Header.Revision+1, p.mayWait, func(e *mvccpb.Event) (bool, error) {
 			return e.Type == mvccpb.Event_DELETE, nil
 		})
 		if err != nil && !errors.Is(err, errWatchCompacted) {
@@ -109,11 +140,12 @@ func (l waitQueue) await(ctx context.Context, p waiter) (header *pb.ResponseHead
 // abandonTimeout bounds the removal of a waiter whose caller has given up.
 const abandonTimeout = 5 * time.Second
 
-// abandon calls leave even if ctx is cancelled. If that fails, the key expires with its lease.
+// abandon calls leave even if ctx is cancelled. If that fails, the key expires with its lease. It acts as root: the caller was
+// allowed to create the key, and must not block the queue with it after losing that permission.
 func (l waitQueue) abandon(ctx context.Context, p waiter) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)
 	defer cancel()
-	_, _ = l.leave(ctx, p)
+	_, _ = l.as(auth.Identity{User: auth.Root, Certificate: true}).leave(ctx, p)
 }
 
 // leave deletes the waiter's key, unless it has been recreated.
@@ -138,9 +170,13 @@ func (l waitQueue) first(ctx context.Context) (*mvccpb.KeyValue, *pb.ResponseHea
 // errWatchCompacted means that the start revision of a watch is compacted. The caller reads the queue again.
 var errWatchCompacted = errors.New("mvcc: the watch begins at a compacted revision")
 
-// watch calls fn for every event in [key, end), starting at revision from, until fn returns true or an error.
-func (l waitQueue) watch(ctx context.Context, key, end []byte, from int64, fn func(*mvccpb.Event) (enough bool, err error)) error {
-	if _, err := l.kv.mayRead(ctx, key, end); err != nil {
+// watch calls fn for every event in [key, end), starting at revision from, until fn returns true or an error. It fails
+// as soon as allowed does.
+func (l waitQueue) watch(
+	ctx context.Context, key, end []byte, from int64, allowed watchRule, fn func(*mvccpb.Event) (enough bool, err error),
+) error {
+	who, err := l.kv.caller(ctx)
+	if err != nil {
 		return toWire(err)
 	}
 	if err := holdOf(ctx).Park(); err != nil {
@@ -150,7 +186,10 @@ func (l waitQueue) watch(ctx context.Context, key, end []byte, from int64, fn fu
 	defer stream.Close()
 	ctx, untrust := l.member().WhileTrusted(ctx)
 	defer untrust()
-	err := l.member().Read(func(s *apply.State) error {
+	guard := l.kv.guardWatches(ctx, stream, allowed)
+	defer guard.close()
+	guard.authorized(who)
+	err = l.member().Read(func(s *apply.State) error {
 		return stream.Watch(watch.Options{Key: key, End: end, Start: from}, s.KV.Revision(), s.KV.CompactRevision())
 	})
 	if err != nil {
@@ -161,8 +200,10 @@ func (l waitQueue) watch(ctx context.Context, key, end []byte, from int64, fn fu
 		switch {
 		case err != nil:
 			return toWire(err)
-		case r.Canceled:
+		case r.CompactRevision != 0:
 			return errWatchCompacted
+		case r.Canceled:
+			return toWire(auth.ErrPermissionDenied)
 		}
 		for _, frame := range r.Frames {
 			_, _, n := protowire.ConsumeTag(frame)

@@ -16,6 +16,7 @@ import (
 	"quoin.dev/api/v3electionpb"
 	"quoin.dev/api/v3lockpb"
 
+	"quoin.dev/server/auth"
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/watch"
@@ -133,7 +134,7 @@ func TestWatchOfAQueueReportsWhyItEnds(t *testing.T) {
 		follow := func(user string, from int64, end []byte) error {
 			ctx, cancel := context.WithTimeout(g.from(t.Context(), user), 10*time.Second)
 			defer cancel()
-			return queue.watch(ctx, []byte("az"), end, from, func(*mvccpb.Event) (bool, error) { return false, errBroken })
+			return queue.watch(ctx, []byte("az"), end, from, (*auth.View).Read, func(*mvccpb.Event) (bool, error) { return false, errBroken })
 		}
 		w.Expect(follow(limited, 1, nil)).To(MatchError(errBroken))
 		w.Expect(follow(bare, 1, nil)).To(MatchError(rpctypes.ErrGRPCPermissionDenied))

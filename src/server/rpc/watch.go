@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
@@ -41,9 +42,11 @@ func (s *watchServer) Watch(client grpc.BidiStreamingServer[pb.WatchRequest, pb.
 	defer untrust()
 	ctx, stop := context.WithCancelCause(trusted)
 	defer stop(nil)
+	guard := s.guardWatches(ctx, stream, (*auth.View).Read)
+	defer guard.close()
 	go func() {
 		// A client that has closed its send side may still receive events.
-		if err := s.receive(ctx, client, stream); !errors.Is(err, io.EOF) {
+		if err := s.receive(ctx, client, stream, guard); !errors.Is(err, io.EOF) {
 			stop(err)
 		}
 	}()
@@ -52,9 +55,12 @@ func (s *watchServer) Watch(client grpc.BidiStreamingServer[pb.WatchRequest, pb.
 	opened := time.Now() // time.Since reads one clock, time.Now two
 	for {
 		reply, err := stream.Next(ctx, nil)
-		if err != nil {
+		if err == nil {
+			err = s.m.ServesKeys() // ctx is canceled a little later
+		} else if !errors.Is(err, errLoginRevoked) {
 			err = context.Cause(ctx)
-		} else if err = s.m.ServesKeys(); err == nil { // ctx is canceled a little later
+		}
+		if err == nil {
 			begun := time.Since(opened)
 			err = sender.send(&reply)
 			s.meter.Watch.sent(&reply, time.Since(opened)-begun)
@@ -62,7 +68,13 @@ func (s *watchServer) Watch(client grpc.BidiStreamingServer[pb.WatchRequest, pb.
 		switch {
 		case err == nil:
 		case errors.Is(err, errNotSent):
-			s.prepareResume(stream, &sender)
+			stream.PrepareResume(context.Background())
+			s.sendQueued(stream, &sender)
+			return err
+		case errors.Is(err, errLoginRevoked):
+			if resumesWatches(ctx) {
+				s.sendQueued(stream, &sender)
+			}
 			return err
 		case errors.Is(err, context.Canceled):
 			return rpctypes.ErrGRPCWatchCanceled
@@ -72,10 +84,14 @@ func (s *watchServer) Watch(client grpc.BidiStreamingServer[pb.WatchRequest, pb.
 	}
 }
 
-// prepareResume sends what the client of a redirected stream needs to resume its watches.
-func (s *watchServer) prepareResume(stream *watch.Stream, sender *watchSender) {
+// resumesWatches reports whether the caller is a Go client, which resumes its watches after the last progress notification.
+func resumesWatches(ctx context.Context) bool {
+	return len(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataClientAPIVersionKey)) > 0
+}
+
+// sendQueued sends the replies of a stream that is about to end. They tell its client where to resume its watches.
+func (s *watchServer) sendQueued(stream *watch.Stream, sender *watchSender) {
 	ctx, cancel := context.WithCancel(context.Background())
-	stream.PrepareResume(ctx)
 	cancel()
 	for {
 		reply, err := stream.Next(ctx, nil) // it fails once the queue is empty
@@ -86,7 +102,9 @@ func (s *watchServer) prepareResume(stream *watch.Stream, sender *watchSender) {
 }
 
 // receive handles requests until the client closes its send side or an error occurs.
-func (s *watchServer) receive(ctx context.Context, client grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse], stream *watch.Stream) error {
+func (s *watchServer) receive(
+	ctx context.Context, client grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse], stream *watch.Stream, guard *watchGuard,
+) error {
 	r := new(pb.WatchRequest)
 	for {
 		if err := stream.Ready(ctx); err != nil {
@@ -97,7 +115,7 @@ func (s *watchServer) receive(ctx context.Context, client grpc.BidiStreamingServ
 		if err != nil {
 			return err
 		}
-		refused := toWire(s.mayWatch(ctx, r.GetCreateRequest()))
+		refused := toWire(s.mayWatch(ctx, r.GetCreateRequest(), guard))
 		if r.GetCreateRequest() != nil {
 			s.audits.record(ctx, pb.Watch_Watch_FullMethodName, r.GetCreateRequest(), nil, refused)
 		}
@@ -121,10 +139,10 @@ func (s *watchServer) receive(ctx context.Context, client grpc.BidiStreamingServ
 	}
 }
 
-// mayWatch authorizes a create request, and returns nil if r is nil. The decision holds for the lifetime of the watch. It skips
+// mayWatch authorizes a create request, and returns nil if r is nil. From then on, guard authorizes the watch. It skips
 // requests with a negative revision, which create rejects for every caller.
-func (s *watchServer) mayWatch(ctx context.Context, r *pb.WatchCreateRequest) error {
-	if r == nil || r.StartRevision < 0 || !s.m.Auth().Enabled() {
+func (s *watchServer) mayWatch(ctx context.Context, r *pb.WatchCreateRequest, guard *watchGuard) error {
+	if r == nil || r.StartRevision < 0 {
 		return nil
 	}
 	who, err := s.caller(ctx)
@@ -135,7 +153,11 @@ func (s *watchServer) mayWatch(ctx context.Context, r *pb.WatchCreateRequest) er
 	if len(key) == 0 {
 		key = []byte{0} // as the watch does
 	}
-	return s.m.Permit(ctx, who, func(v *auth.View, who auth.Identity) error { return v.Read(who, key, r.RangeEnd) })
+	err = s.m.Permit(ctx, who, func(v *auth.View, who auth.Identity) error { return v.Read(who, key, r.RangeEnd) })
+	if err == nil {
+		guard.authorized(who)
+	}
+	return err
 }
 
 // create adds a watcher, or queues a response with the reason why it failed.

@@ -19,6 +19,7 @@ type entry struct {
 	revisions int
 	bytes     int
 	epoch     uint64
+	dropped   bool // the client may no longer get it
 }
 
 // Entries and control replies are recycled, since there is one for every response.
@@ -46,6 +47,11 @@ func newEventsEntry(w *Watcher, epoch uint64) *entry {
 }
 
 func (e *entry) lastRevision() int64 { return e.events[len(e.events)-1].Revision }
+
+// isProgress reports whether the entry is a progress notification.
+func (e *entry) isProgress() bool {
+	return e.control != nil && !e.control.Created && !e.control.Canceled
+}
 
 // free recycles a dequeued entry.
 func (e *entry) free() {

@@ -14,6 +14,17 @@ type interval struct {
 // bytes returns the memory that a watcher of the interval takes.
 func (in interval) bytes() int64 { return int64(watcherBytes + len(in.from) + len(in.to)) }
 
+// bounds returns the interval in the form of a request.
+func (in interval) bounds() (key, end []byte) {
+	switch {
+	case in.single:
+		return []byte(in.from), nil
+	case in.open:
+		return []byte(in.from), []byte{0}
+	}
+	return []byte(in.from), []byte(in.to)
+}
+
 // matcher finds the watchers of a key. Watchers with equal intervals form a linked list. Lists for single keys are in a map.
 // Lists for ranges are in an interval tree: a treap ordered by start, in which each node stores the furthest end in its subtree.
 type matcher struct {
@@ -67,7 +78,7 @@ func (m *matcher) add(in interval, w *Watcher) {
 	}
 }
 
-// remove removes w, which must be in the matcher.
+// remove removes w, which must be in the matcher. It keeps its interval, against which its queued events are authorized.
 func (m *matcher) remove(w *Watcher) {
 	m.count--
 	if w.after != nil {
@@ -86,7 +97,7 @@ func (m *matcher) remove(w *Watcher) {
 	default:
 		delete(m.keys, w.key)
 	}
-	w.position = position{}
+	w.before, w.after = nil, nil
 }
 
 // move takes a watcher out and puts it into another matcher.

@@ -10,9 +10,14 @@ func (s *Stream) PrepareResume(ctx context.Context) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, w := range s.watchers {
-		if ctx.Err() == nil && w.resume <= h.dispatched && h.canReportProgress(w) {
+		if ctx.Err() == nil && h.needsResumePoint(w) {
 			s.queueControl(Reply{ID: w.id, Revision: h.dispatched})
 		}
 		h.yield()
 	}
+}
+
+// needsResumePoint reports whether the client would resume w at a past revision, and w has no events after that one.
+func (h *Hub) needsResumePoint(w *Watcher) bool {
+	return w.resume <= h.dispatched && h.canReportProgress(w)
 }

@@ -41,9 +41,10 @@ type Reply struct {
 
 // Stream is the queue of replies to the watchers of one client stream. Hub methods fill it, Next empties it.
 type Stream struct {
-	hub  *Hub
-	hold *budget.Hold // nil: only the limits above apply
-	rest *entry       // dequeued, but only partly returned by Next
+	hub   *Hub
+	guard Guard        // nil: the client may watch everything
+	hold  *budget.Hold // nil: only the limits above apply
+	rest  *entry       // dequeued, but only partly returned by Next
 	// Hub.mu guards this group of fields.
 	watchers map[int64]*Watcher
 	doomed   map[int64]doomedWatcher // nil unless a timer runs
@@ -73,11 +74,19 @@ type Stream struct {
 func (s *Stream) ChargeTo(h *budget.Hold) { s.hold = h }
 
 // Next blocks until there is a reply or ctx is done. On each tick it queues progress notifications for idle watchers. Only one
-// goroutine may call it.
+// goroutine may call it. It also fails if the guard does.
 func (s *Stream) Next(ctx context.Context, tick <-chan time.Time) (Reply, error) {
 	for {
 		if s.rest == nil {
 			s.rest = s.pop()
+		}
+		if err := s.enforce(); err != nil {
+			return Reply{}, err
+		}
+		if e := s.rest; e != nil && e.dropped {
+			s.rest = nil
+			e.free()
+			continue
 		}
 		if e := s.rest; e != nil {
 			r, wait := s.hub.reply(e)

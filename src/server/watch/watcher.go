@@ -71,6 +71,11 @@ func (s *Stream) Watch(o Options, now, compacted int64) error {
 	if s.closed {
 		return nil
 	}
+	if s.guard != nil { // under the lock, so that a revocation either is seen here or finds the watcher
+		if err := s.guard.Admit(in.bounds()); err != nil {
+			return err
+		}
+	}
 	id := o.ID
 	if id == 0 {
 		for s.watchers[s.nextID] != nil {

@@ -184,7 +184,7 @@ func (v *verifier) addToCache(token string, good verified) {
 	v.cache[token] = good
 }
 
-// Enable, Disable and Forget do nothing: a JWT carries the auth revision, which advances with each change.
+// Enable, Disable and Forget do nothing: a JWT carries the auth revision, which auth.View.Current checks.
 
 func (s *jwtProvider) Enable()       {}
 func (s *jwtProvider) Disable()      {}

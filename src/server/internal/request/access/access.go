@@ -49,6 +49,7 @@ type Guard struct {
 }
 
 // Identify returns the sender of a request. The identity is empty without credentials, or while authentication is disabled.
+// Errors: auth.ErrInvalidAuthToken, and auth.ErrAuthOldRevision for a JWT that predates its user's password.
 func (g *Guard) Identify(ctx context.Context, c Credentials) (auth.Identity, error) {
 	v := g.Users.View()
 	switch {
@@ -60,7 +61,10 @@ func (g *Guard) Identify(ctx context.Context, c Credentials) (auth.Identity, err
 		if !ok {
 			return auth.Identity{}, auth.ErrInvalidAuthToken
 		}
-		return who, nil
+		if g.Users.View() != v { // the token may be newer than v
+			return g.Identify(ctx, c)
+		}
+		return who, v.Current(who)
 	case c.CommonName != "":
 		return auth.Identity{User: c.CommonName, Revision: v.Revision(), Certificate: true}, nil
 	}
@@ -76,6 +80,18 @@ func (g *Guard) Permit(ctx context.Context, who auth.Identity, allowed func(*aut
 		return err
 	}
 	return allowed(g.Users.View(), who)
+}
+
+// Confirm checks after a read index that the credentials of who are still current. The check at apply time ignores their age in
+// administrative requests, and this member may not have applied a change of the password yet.
+func (g *Guard) Confirm(ctx context.Context, who auth.Identity) error {
+	if who.Certificate {
+		return nil
+	}
+	if err := g.Reads.Wait(ctx); err != nil {
+		return err
+	}
+	return g.Users.View().Current(who)
 }
 
 // ProposeFor proposes a request on behalf of a user. The check at apply time is the one that counts; checking here as well keeps

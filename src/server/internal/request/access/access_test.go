@@ -225,3 +225,13 @@ func TestKeysOfALeaseAreCheckedBeforeProposing(t *testing.T) {
 	w.Expect(m.ProposeFor(t.Context(), m.user("alice"), revoke)).Error().To(MatchError(auth.ErrPermissionDenied))
 	w.Expect(m.entries).To(BeEmpty())
 }
+
+func TestConfirmSeesAPasswordChangeThatIsNotAppliedYet(t *testing.T) {
+	w, m := NewWithT(t), newMember(t)
+	root := m.user(auth.Root)
+	w.Expect(m.Confirm(t.Context(), root)).To(Succeed())
+	m.on("read", 1, func() error {
+		return m.Users.ChangePassword(&pb.AuthUserChangePasswordRequest{Name: auth.Root, HashedPassword: m.hash(t, "new")})
+	})
+	w.Expect(m.Confirm(t.Context(), root)).To(MatchError(auth.ErrAuthOldRevision))
+}
