@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"net"
 	"time"
+	"weak"
 )
 
 // Files holds the paths of the PEM or DER files for one side of a connection. Each may be empty.
@@ -33,6 +34,8 @@ type Options struct {
 	VerifyAddress func(ctx context.Context, from net.Addr, state tls.ConnectionState) error
 	// Trouble is called once for each change of the files that cannot be loaded. It gets a *DamagedError if blocks were skipped.
 	Trouble func(error)
+	// Revoked is called for each tracked connection that was closed because of a CRL.
+	Revoked func(remote net.Addr, reason error)
 }
 
 // Store holds the most recently loaded contents of the files. It is safe for concurrent use.
@@ -40,6 +43,7 @@ type Store struct {
 	o     Options
 	leaf  *reloader[*tls.Certificate] // nil: none
 	trust *reloader[*trust]
+	open  openConns
 }
 
 // Open loads the files. It fails if any of them is unusable.
@@ -54,6 +58,7 @@ func Open(o Options) (*Store, error) {
 		o.Trouble = func(error) {}
 	}
 	s := &Store{o: o}
+	s.open.conns = map[weak.Pointer[tls.Conn]]struct{}{}
 	if o.Cert != "" {
 		s.leaf = newReloader([]string{o.Cert, o.Key}, parsePair, o.Trouble)
 		if err := s.leaf.load(); err != nil {
@@ -73,7 +78,7 @@ func (s *Store) Server() *tls.Config {
 		if s.leaf == nil {
 			return nil, errors.New("tlsfiles: no certificate is configured")
 		}
-		trust := s.trust.get()
+		trust := s.currentTrust()
 		c := s.o.Base.Clone()
 		c.SessionTicketsDisabled = true
 		c.Certificates = []tls.Certificate{*s.leaf.get()}
@@ -99,7 +104,7 @@ func (s *Store) Client() *tls.Config {
 		leaf := s.leaf.get()
 		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return leaf, nil }
 	}
-	trust := s.trust.get()
+	trust := s.currentTrust()
 	c.RootCAs = trust.pool
 	c.VerifyConnection = func(state tls.ConnectionState) error { return s.verify(trust, state) }
 	return c
@@ -159,7 +164,7 @@ func (s *Store) Expiries() []Expiry {
 		leaf := s.leaf.get().Leaf
 		all = append(all, Expiry{s.o.Cert, KindCertificate, leaf.Subject.String(), leaf.NotAfter})
 	}
-	trust := s.trust.get()
+	trust := s.currentTrust()
 	for _, ca := range trust.authorities {
 		all = append(all, Expiry{s.o.CA, KindAuthority, ca.Subject.String(), ca.NotAfter})
 	}

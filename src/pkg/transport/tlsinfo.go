@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 
 	"go.uber.org/zap"
@@ -78,13 +79,21 @@ func (info TLSInfo) Empty() bool { return info.CertFile == "" && info.KeyFile ==
 
 // ServerConfig returns a server configuration. Each handshake uses the current contents of the certificate and CRL files.
 func (info TLSInfo) ServerConfig() (*tls.Config, error) {
-	if info.CertFile == "" || info.KeyFile == "" {
-		return nil, fmt.Errorf("transport: a server needs CertFile and KeyFile (cert: %q, key: %q)", info.CertFile, info.KeyFile)
-	}
-	store, err := info.open(info.CertFile, info.KeyFile)
+	store, err := info.openServer()
 	if err != nil {
 		return nil, err
 	}
+	return info.serverConfig(store), nil
+}
+
+func (info TLSInfo) openServer() (*tlsfiles.Store, error) {
+	if info.CertFile == "" || info.KeyFile == "" {
+		return nil, fmt.Errorf("transport: a server needs CertFile and KeyFile (cert: %q, key: %q)", info.CertFile, info.KeyFile)
+	}
+	return info.open(info.CertFile, info.KeyFile)
+}
+
+func (info TLSInfo) serverConfig(store *tlsfiles.Store) *tls.Config {
 	c := info.base()
 	c.NextProtos = []string{"h2", "http/1.1"}
 	c.SessionTicketsDisabled = true // a resumed session would skip the client certificate
@@ -100,7 +109,7 @@ func (info TLSInfo) ServerConfig() (*tls.Config, error) {
 		}
 		return names.verify(state)
 	}
-	return c, nil
+	return c
 }
 
 // ClientConfig returns a client configuration. Each handshake uses the current contents of the certificate and CRL files, but
@@ -157,6 +166,9 @@ func (info TLSInfo) open(cert, key string) (*tlsfiles.Store, error) {
 	o := tlsfiles.Options{Files: tlsfiles.Files{Cert: cert, Key: key, CA: info.TrustedCAFile, CRL: info.CRLFile}}
 	if info.Logger != nil {
 		o.Trouble = info.logReloadError
+		o.Revoked = func(remote net.Addr, reason error) {
+			info.Logger.Warn("closed a connection whose certificate is revoked", zap.Stringer("remote-addr", remote), zap.Error(reason))
+		}
 	}
 	return tlsfiles.Open(o)
 }

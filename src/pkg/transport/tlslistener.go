@@ -9,6 +9,8 @@ import (
 	"net"
 	"slices"
 	"time"
+
+	"quoin.dev/pkg/tlsfiles"
 )
 
 const (
@@ -22,6 +24,7 @@ const (
 // *tls.Conn, as net/http requires.
 type tlsListener struct {
 	net.Listener
+	files  *tlsfiles.Store
 	config *tls.Config
 	info   TLSInfo
 	ready  chan net.Conn
@@ -32,18 +35,21 @@ type tlsListener struct {
 }
 
 // NewTLSListener wraps l with TLS. If a client certificate has SANs, one must match the client's address, unless
-// SkipClientSANVerify is set.
+// SkipClientSANVerify is set. While the listener is open, it closes the connections whose certificates CRLFile revokes.
 func NewTLSListener(l net.Listener, tlsinfo *TLSInfo) (net.Listener, error) {
 	if tlsinfo == nil || tlsinfo.Empty() {
 		return nil, errors.New("transport: a TLS listener needs a certificate and a key")
 	}
-	config, err := tlsinfo.ServerConfig()
+	store, err := tlsinfo.openServer()
 	if err != nil {
 		return nil, err
 	}
-	t := &tlsListener{Listener: l, config: config, info: *tlsinfo, ready: make(chan net.Conn), failed: make(chan error)}
+	t := &tlsListener{
+		Listener: l, files: store, config: tlsinfo.serverConfig(store), info: *tlsinfo, ready: make(chan net.Conn), failed: make(chan error),
+	}
 	t.ctx, t.stop = context.WithCancel(context.Background())
 	go t.acceptAll()
+	go store.EnforceCRL(t.ctx.Done())
 	return t, nil
 }
 
@@ -90,6 +96,7 @@ func (l *tlsListener) handshake(c *tls.Conn) {
 		_ = c.Close()
 		return
 	}
+	l.files.Track(c)
 	select {
 	case l.ready <- c:
 	case <-l.ctx.Done():

@@ -95,7 +95,7 @@ func (c *Certs) open(cfg *config.Config, to **portTLS, name string, f config.TLS
 	if domain := discoveryDomain(cfg); name == "peer" && domain != "" {
 		o.Base.VerifyConnection = requireDomain(domain, o.Base.VerifyConnection)
 	}
-	o.Trouble = c.reloadErrorLogger(name + " port")
+	o.Trouble, o.Revoked = c.reloadErrorLogger(name+" port"), c.revocationLogger(name+" port")
 	store, err := tlsfiles.Open(o)
 	if err != nil {
 		return err
@@ -125,7 +125,8 @@ func (c *Certs) openDialer(s config.Security, domain string) error {
 	if c.peer != nil && domain != "" && !o.Base.InsecureSkipVerify {
 		c.logDomain(domain, c.peer.store.Certificate())
 	}
-	o.Trouble = c.reloadErrorLogger("outgoing peer connections")
+	const use = "outgoing peer connections"
+	o.Trouble, o.Revoked = c.reloadErrorLogger(use), c.revocationLogger(use)
 	if f.ClientKeyFile != "" {
 		c.warnReadable(f.ClientKeyFile)
 	}

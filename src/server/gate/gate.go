@@ -45,6 +45,8 @@ type Options struct {
 	Endpoint string
 	// TLS configures handshakes. If it is nil, all connections are plaintext.
 	TLS *tls.Config
+	// Secured, if set, gets each TLS connection after its handshake.
+	Secured func(*tls.Conn)
 	// Plain accepts plaintext connections in addition to TLS ones.
 	Plain bool
 	// Timeout bounds the wait for the handshake or the first byte; 0 = 10 s.
@@ -203,6 +205,9 @@ func (g *Gate) admit(conn net.Conn) (net.Conn, error) {
 		g.logRejected(secure, err)
 		linger(raw)
 		return nil, err
+	}
+	if g.o.Secured != nil {
+		g.o.Secured(secure)
 	}
 	return secure, raw.SetDeadline(time.Time{})
 }

@@ -63,6 +63,8 @@ type Options struct {
 	Logger *zap.Logger
 	// PeerTLS returns the TLS configuration for each new connection to another member. nil uses Go's defaults.
 	PeerTLS func() *tls.Config
+	// PeerSecured, if set, gets each such connection after its handshake.
+	PeerSecured func(*tls.Conn)
 	// Fatal is called once when the member cannot continue. The process must exit soon after. Everything that the member has
 	// acknowledged is on disk, and it acknowledges nothing more.
 	Fatal func(error)

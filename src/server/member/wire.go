@@ -43,7 +43,7 @@ func (m *Member) wire(o Options) error {
 		o.Dialer = peerhttp.NewDialer(m.cfg, m.logger)
 	}
 	o.Dialer = lifetimeDialer{o.Dialer, m.stopper.Context()}
-	network := peer.Config{TLS: o.PeerTLS, Dialer: o.Dialer, DialTimeout: m.cfg.PeerDialTimeout()}
+	network := peer.Config{TLS: o.PeerTLS, Secured: o.PeerSecured, Dialer: o.Dialer, DialTimeout: m.cfg.PeerDialTimeout()}
 	m.peers.HTTP = &http.Client{Transport: peer.NewRoundTripper(network)}
 	forwarding := network
 	forwarding.MaxConnsPerHost = o.ForwardConnections

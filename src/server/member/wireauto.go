@@ -18,7 +18,8 @@ import (
 // reach it before the member runs.
 type AutoCluster = autocluster.Agent
 
-// NewAutoCluster returns the value for Options.Auto, which a PeerPort must serve. It uses Config, Logger, PeerTLS, FS, DataFS and Dialer.
+// NewAutoCluster returns the value for Options.Auto, which a PeerPort must serve. It uses Config, Logger, PeerTLS, PeerSecured,
+// FS, DataFS and Dialer.
 // It fails if --initial-cluster is invalid or does not list the member.
 func NewAutoCluster(o Options) (*AutoCluster, error) {
 	cfg, c := o.Config, o.Config.Cluster
@@ -26,7 +27,7 @@ func NewAutoCluster(o Options) (*AutoCluster, error) {
 	if o.Dialer == nil {
 		o.Dialer = peerhttp.NewDialer(cfg, zap.NewNop())
 	}
-	network := peer.Config{TLS: o.PeerTLS, Dialer: o.Dialer, DialTimeout: cfg.PeerDialTimeout()}
+	network := peer.Config{TLS: o.PeerTLS, Secured: o.PeerSecured, Dialer: o.Dialer, DialTimeout: cfg.PeerDialTimeout()}
 	return autocluster.New(autocluster.Options{
 		Name: cfg.Name, InitialCluster: c.InitialCluster, Token: c.InitialClusterToken, SizeFile: c.SizeFile, Backup: c.BootstrapBackup,
 		MaxShutdownDelay: c.MaxShutdownDelay, ScaleDownWait: c.ScaleDownWait, DataDir: cfg.DataDir, WALDir: cfg.WALDir,

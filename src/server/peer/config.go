@@ -79,6 +79,8 @@ type Config struct {
 
 	// TLS returns the client configuration for https and unixs URLs. It is called for each connection. nil = Go's defaults.
 	TLS func() *tls.Config
+	// Secured, if set, gets each outgoing TLS connection after its handshake.
+	Secured func(*tls.Conn)
 	// Dialer is the network to dial through; nil = the operating system's.
 	Dialer Dialer
 

@@ -23,8 +23,8 @@ type RoundTripper struct {
 	tcp, unix *http.Transport
 }
 
-// NewRoundTripper returns a RoundTripper for small requests and responses. It uses only TLS, Dialer, DialTimeout, WriteTimeout
-// and MaxConnsPerHost from c.
+// NewRoundTripper returns a RoundTripper for small requests and responses. It uses only TLS, Secured, Dialer, DialTimeout,
+// WriteTimeout and MaxConnsPerHost from c.
 func NewRoundTripper(c Config) *RoundTripper {
 	r := newRoundTripper(c.withDefaults(), 0)
 	r.tcp.MaxConnsPerHost, r.unix.MaxConnsPerHost = c.MaxConnsPerHost, c.MaxConnsPerHost
@@ -85,6 +85,9 @@ func (c Config) handshake(ctx context.Context, conn net.Conn, address string) (n
 	if err := secure.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()
 		return nil, &dialError{err}
+	}
+	if c.Secured != nil {
+		c.Secured(secure)
 	}
 	return secure, nil
 }
