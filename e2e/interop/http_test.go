@@ -60,7 +60,7 @@ var gatewayRequests = []httpRequest{
 	postJSON("/v3/kv/range", `{"key":"eA==","sort_order":"SIDEWAYS"}`),
 	postJSON("/v3/kv/range", `{"key":"eA==","sortOrder":"ASCEND","sort_order":"ASCEND"}`),
 	postJSON("/v3/kv/range?key=eQ==", `{}`),
-	postJSON("/v3/kv/range", `{"key":"eA=="}`, "Content-Type", "text/plain", "Origin", "http://anywhere.example"),
+	postJSON("/v3/kv/range", `{"key":"eA=="}`, "Content-Type", "text/plain"),
 	postJSON("/v3/kv/range", `{"key":"eA=="}`, "Content-Type", "application/x-www-form-urlencoded"),
 	postJSON("/v3/kv/range", `key=eA==`, "Content-Type", "application/x-www-form-urlencoded", "X-HTTP-Method-Override", "GET"),
 	postJSON("/v3/kv/range", `{"key":"eA=="}`, "Grpc-Timeout", "1n"),

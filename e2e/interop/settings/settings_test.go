@@ -116,7 +116,10 @@ func compareLogged(t *testing.T, c commandLine, ours *config.Config) {
 }
 
 // zeroMeans holds what an empty value or 0 stands for.
-var zeroMeans = map[string]string{"auto-compaction-retention": "0s", "host-whitelist": "*", "log-outputs": "default", "metrics": "basic"}
+var zeroMeans = map[string]string{
+	"auto-compaction-retention": "0s", "log-outputs": "default", "metrics": "basic",
+	"cors": "*", "host-whitelist": "*", // for clients that are not browsers
+}
 
 // canonical removes the differences in spelling that have no effect.
 func canonical(name string, value any) string {

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/pprof"
+	"net/url"
 	"regexp"
 	"strings"
 	"time"
@@ -21,6 +21,7 @@ import (
 
 	"quoin.dev/server/gateway"
 	"quoin.dev/server/probe"
+	"quoin.dev/server/profiles"
 	"quoin.dev/server/webguard"
 )
 
@@ -35,18 +36,23 @@ const (
 )
 
 // handler returns the HTTP handler of the client port.
-func (p *Proxy) handler() (http.Handler, error) {
+func (p *Proxy) handler() http.Handler {
 	mux := p.metricsHandler()
 	mux.Handle(gateway.Path, p.gateway)
 	mux.Handle(gateway.BetaPath, p.gateway)
 	if p.o.EnablePprof {
-		mux.HandleFunc("/debug/pprof/", pprof.Index)
-		mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
-		mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
-		mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
-		mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
+		profiles.Register(mux)
 	}
-	return webguard.New(webguard.Options{}, mux)
+	return p.refuseForeignPages(mux)
+}
+
+// refuseForeignPages keeps web pages away from a port. Browsers may use the name that the proxy advertises.
+func (p *Proxy) refuseForeignPages(next http.Handler) http.Handler {
+	host := p.o.AdvertiseURL
+	if u, err := url.Parse(host); err == nil && u.Host != "" {
+		host = u.Host
+	}
+	return webguard.RefuseForeignPages([]string{host}, next)
 }
 
 // metricsHandler serves the paths common to both ports. /metrics returns a member's metrics, and /proxy/metrics the proxy's.

@@ -34,7 +34,7 @@ type port struct {
 func (p *port) close() { _ = p.Close() }
 
 // listen opens a port, with TLS unless secure is nil.
-func listen(network, address string, secure *tls.Config, o oneport.Options) (*port, error) {
+func listen(network, address string, secure *tlsfiles.Store, o oneport.Options) (*port, error) {
 	if info, err := os.Lstat(address); network == "unix" && err == nil && info.Mode().Type() == fs.ModeSocket {
 		_ = os.Remove(address) // a killed proxy left it behind; if it stays, Listen reports that
 	}
@@ -42,12 +42,15 @@ func listen(network, address string, secure *tls.Config, o oneport.Options) (*po
 	if err != nil {
 		return nil, err
 	}
-	through := gate.New(l, gate.Options{Endpoint: "client", TLS: secure, Logger: o.Logger})
-	return &port{Port: oneport.New(through, o), secure: secure != nil}, nil
+	admission := gate.Options{Endpoint: "client", Logger: o.Logger}
+	if secure != nil {
+		admission.TLS, admission.Secured = secure.Server(), secure.Track
+	}
+	return &port{Port: oneport.New(gate.New(l, admission), o), secure: secure != nil}, nil
 }
 
 // listenURL opens the port of --metrics-addr. Like etcd's proxy, it serves plain HTTP for any scheme that it does not know.
-func listenURL(text string, secure *tls.Config, log *zap.Logger) (*port, error) {
+func listenURL(text string, secure *tlsfiles.Store, log *zap.Logger) (*port, error) {
 	full := text
 	if !strings.Contains(text, "//") {
 		full = "//" + text
@@ -79,8 +82,8 @@ func listenURL(text string, secure *tls.Config, log *zap.Logger) (*port, error) 
 	return p, nil
 }
 
-// openTLS returns the TLS config of the ports, or nil if they have no certificate.
-func openTLS(o TLSOptions, address string, log *zap.Logger) (*tls.Config, error) {
+// openTLS loads the TLS files of the ports. It returns nil if they have no certificate.
+func openTLS(o TLSOptions, address string, log *zap.Logger) (*tlsfiles.Store, error) {
 	if o.Auto && o.Cert != "" {
 		log.Warn("ignoring client auto TLS since certs given")
 	}
@@ -108,17 +111,16 @@ func openTLS(o TLSOptions, address string, log *zap.Logger) (*tls.Config, error)
 			zap.String("why", "the proxy cannot forward a client's certificate to the cluster"),
 			zap.String("instead", "if authentication is enabled, clients must log in with a username and password"))
 	}
-	files, err := tlsfiles.Open(tlsfiles.Options{
+	return tlsfiles.Open(tlsfiles.Options{
 		Files: tlsfiles.Files{Cert: o.Cert, Key: o.Key, CA: o.CA, CRL: o.CRL},
 		Base:  base,
 		Trouble: func(err error) {
 			log.Warn("failed to reload the TLS files; keeping the previous ones", zap.String("use", "client port"), zap.Error(err))
 		},
+		Revoked: func(remote net.Addr, reason error) {
+			log.Warn("closed a connection whose certificate is revoked", zap.Stringer("remote-addr", remote), zap.Error(reason))
+		},
 	})
-	if err != nil {
-		return nil, err
-	}
-	return files.Server(), nil
 }
 
 // hostsFor returns the names for a port's self-signed certificate.

@@ -98,6 +98,9 @@ func (p *Proxy) start() error {
 	if err != nil {
 		return err
 	}
+	if secure != nil {
+		p.loops.Go(func() { secure.EnforceCRL(p.stopping.Done()) })
+	}
 	if p.client, err = listen("tcp", p.o.ListenAddr, secure, oneport.Options{Logger: p.log}); err != nil {
 		return err
 	}
@@ -204,15 +207,11 @@ func (p *Proxy) run() error {
 	if interval := p.o.Cluster.AutoSyncInterval; interval > 0 {
 		p.loops.Go(func() { p.cluster.logEndpoints(p.stopping, min(interval, endpointsLogInterval)) })
 	}
-	handler, err := p.handler()
-	if err != nil {
-		return err
-	}
-	p.serve(p.client, p.counted(orGRPC(p.grpc, handler)))
+	p.serve(p.client, p.counted(orGRPC(p.grpc, p.handler())))
 	// Scripts that start etcd's proxy wait for this message.
 	p.log.Info("started gRPC proxy", zap.Stringer("address", p.client.Addr()), zap.Bool("tls", p.client.secure))
 	if p.metricsPort != nil {
-		p.serve(p.metricsPort, p.metricsHandler())
+		p.serve(p.metricsPort, p.refuseForeignPages(p.metricsHandler()))
 		p.log.Info("serving metrics", zap.Stringer("address", p.metricsPort.Addr()))
 	}
 	return nil

@@ -39,8 +39,9 @@ func registerSecurity(r *registrar, c *Config) {
 		"TLS 1.2 cipher suites, by IANA or OpenSSL name. Insecure suites are skipped. Listing only TLS 1.3 suites disables TLS 1.2. Defaults to Go's secure suites.")
 	r.str(&s.TLSMinVersion, "tls-min-version", "TLS1.2", "Minimum TLS version: TLS1.2 or TLS1.3.")
 	r.str(&s.TLSMaxVersion, "tls-max-version", "", "Maximum TLS version. Defaults to the latest supported.")
-	r.value((*originList)(&c.HTTP.CORS), "cors", `Allowed CORS origins; "*" allows all.`)
-	r.uniqueStrings(&c.HTTP.HostWhitelist, "host-whitelist", "*", `Allowed hostnames in HTTP requests without TLS; "*" allows all.`)
+	r.value((*originList)(&c.HTTP.CORS), "cors", `Origins of the web pages that may use the client port; "*" allows all. By default, none may.`)
+	r.uniqueStrings(&c.HTTP.HostWhitelist, "host-whitelist", "", `Allowed hostnames in HTTP requests without TLS; "*" allows all. By default,
+        only browsers are restricted: unless --cors is set, they must use an IP address or one of the member's names.`)
 
 	r.section("Authentication")
 	r.str(&s.AuthToken, "auth-token", "simple", `Token type: "simple" (kept in memory; see --auth-token-ttl) or

@@ -135,7 +135,6 @@ func Default() *Config {
 
 func newDefault() (*Config, *registrar) {
 	c := &Config{explicit: map[string]bool{}}
-	c.HTTP.CORS = []string{"*"}
 	return c, register(c)
 }
 

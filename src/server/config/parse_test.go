@@ -81,6 +81,9 @@ func TestEveryServerFlagIsKnown(t *testing.T) {
 			t.Errorf("--%s is missing", row.Name)
 			continue
 		}
+		if row.Name == "cors" || row.Name == "host-whitelist" {
+			row.Default = "" // etcd's "*" lets every web page use the member
+		}
 		if f.DefValue != row.Default {
 			t.Errorf("--%s: default %q, want %q", row.Name, f.DefValue, row.Default)
 		}

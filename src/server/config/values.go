@@ -78,13 +78,13 @@ func (v urlList) Set(s string) error {
 	return nil
 }
 
-// originList is the CORS list: URLs, or "*" for every origin.
+// originList is the CORS list: URLs, or "*" for every origin. It is empty by default, which allows none.
 type originList []string
 
 func (v *originList) String() string { return strings.Join(*v, ",") }
 func (v *originList) Set(s string) error {
-	if s == "*" || s == "" {
-		*v = originList{"*"}
+	if s == "" {
+		*v = nil
 		return nil
 	}
 	var list originList

@@ -24,7 +24,9 @@ func (s *Server) prepareAuto() (err error) {
 		}
 	}
 	if s.cfg.Cluster.InitialClusterState == config.ClusterStateAuto {
-		s.auto, err = member.NewAutoCluster(member.Options{Config: s.cfg, Logger: s.logger, PeerTLS: s.certs.Dialer, FS: s.fs})
+		s.auto, err = member.NewAutoCluster(member.Options{
+			Config: s.cfg, Logger: s.logger, PeerTLS: s.certs.Dialer, PeerSecured: s.certs.TrackDialed, FS: s.fs,
+		})
 	}
 	return err
 }

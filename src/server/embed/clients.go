@@ -95,7 +95,7 @@ func (s *Server) openClients() (err error) {
 	hold := startHolder{s.cfg, &s.dismissals, s.memberStartsUnaided}
 	s.servePorts(s.clients.grpc, s.cfg.ListenClientURLs, oneport.Options{NoHTTP: apart, Hold: hold}, orGRPC(s.grpc, handler))
 	s.servePorts(s.clients.http, s.cfg.ListenClientHTTPURLs, oneport.Options{NoGRPC: true}, handler)
-	s.servePorts(s.clients.metrics, s.cfg.ListenMetricsURLs, oneport.Options{NoGRPC: true}, s.metricsHandler())
+	s.servePorts(s.clients.metrics, s.cfg.ListenMetricsURLs, oneport.Options{NoGRPC: true}, s.refuseForeignPages(s.metricsHandler()))
 	s.logger.Info("now serving peer/client/metrics")
 	s.loops.Go(func() {
 		select {

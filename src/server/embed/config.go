@@ -83,6 +83,7 @@ type Config struct {
 	PreVote    bool                 `json:"pre-vote"`
 
 	// CORS lists the allowed origins. HostWhitelist lists the allowed Host names for requests without TLS. "*" allows all.
+	// Without CORS, web pages of other origins are refused. Without HostWhitelist, clients that are not browsers may use any name.
 	CORS          map[string]struct{}
 	HostWhitelist map[string]struct{}
 

@@ -157,6 +157,7 @@ func StartWith(cfg *config.Config, o Options) (*Server, error) {
 		clientLoop:  make(chan struct{}),
 	}
 	if err := s.start(o); err != nil {
+		close(s.stopping)
 		s.closeStandIn()
 		s.closeAuto()
 		if s.peer != nil {
@@ -203,11 +204,12 @@ func (s *Server) start(o Options) error {
 			return err
 		}
 	}
+	s.loops.Go(func() { s.certs.EnforceCRLs(s.stopping) })
 	s.servePeers()
 	err = s.startMember(member.Options{
 		Config: s.cfg, Logger: s.logger, PeerTLS: s.certs.Dialer, Fatal: s.fail, FS: s.fs, Restarted: o.Restarted,
 		Memory: s.limits.memory, ForwardConnections: s.limits.forwards, Repairs: s.repairs, Context: o.Context, Auto: s.auto,
-		Tasks: s.tasks,
+		Tasks: s.tasks, PeerSecured: s.certs.TrackDialed,
 	})
 	if err != nil {
 		return err
@@ -270,7 +272,7 @@ func (s *Server) fail(err error) {
 // query each other, so one that did not respond would delay the rest.
 func (s *Server) servePeers() {
 	s.peerPort.Auto = s.auto
-	s.peer = peer.NewServer(&s.peerPort)
+	s.peer = peer.NewServer(s.refuseForeignPages(&s.peerPort))
 	s.peer.ErrorLog, s.peer.ConnState = zap.NewStdLog(s.logger), s.limits.trackPeer
 	for _, l := range s.peers {
 		s.logger.Info("serving peer traffic", zap.Stringer("address", l.Addr()))

@@ -2,7 +2,6 @@ package embed
 
 import (
 	"net/http"
-	"net/http/pprof"
 	"strings"
 
 	"golang.org/x/net/trace"
@@ -10,7 +9,7 @@ import (
 	"quoin.dev/server/config"
 	"quoin.dev/server/gateway"
 	"quoin.dev/server/probe"
-	"quoin.dev/server/webguard"
+	"quoin.dev/server/profiles"
 )
 
 // clientHandler answers HTTP on the client port: everything that is not gRPC.
@@ -26,17 +25,13 @@ func (s *Server) clientHandler() (http.Handler, error) {
 	}
 	debug := s.cfg.Logging.Level == "debug"
 	if s.cfg.HTTP.EnablePprof || debug {
-		mux.HandleFunc("/debug/pprof/", pprof.Index)
-		mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
-		mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
-		mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
-		mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
+		profiles.Register(mux)
 	}
 	if debug { // these handlers accept only local requests
 		mux.HandleFunc("/debug/requests", trace.Traces)
 		mux.HandleFunc("/debug/events", trace.Events)
 	}
-	return webguard.New(webguard.Options{Origins: s.cfg.HTTP.CORS, Hosts: s.cfg.HTTP.HostWhitelist}, overlay(s.userMux, mux))
+	return s.guardClientPort(overlay(s.userMux, mux))
 }
 
 // redirectHTTP wraps a handler of the JSON API. refusal returns why the member serves no keys, or nil.

@@ -87,6 +87,9 @@ func (s *Server) listenOptions(endpoint string, secure *tls.Config, timeout time
 // listenAll opens all ports. After an error the caller closes those that are open.
 func (s *Server) listenAll() (err error) {
 	clients := s.listenOptions("client", s.certs.Client(), clientGateTimeout, s.limits.client)
+	clients.gate.Secured = s.certs.TrackClient
+	peers := s.listenOptions("peer", s.certs.Peer(), timeouts.Scale(peerGateTimeout, s.cfg.Raft.ElectionTimeout), s.limits.peer)
+	peers.gate.Secured = s.certs.TrackPeer
 	metrics := clients
 	metrics.limiter = s.limits.metric
 	for _, group := range []struct {
@@ -94,7 +97,7 @@ func (s *Server) listenAll() (err error) {
 		how  listenOptions
 		to   *[]net.Listener
 	}{
-		{s.cfg.ListenPeerURLs, s.listenOptions("peer", s.certs.Peer(), timeouts.Scale(peerGateTimeout, s.cfg.Raft.ElectionTimeout), s.limits.peer), &s.peers},
+		{s.cfg.ListenPeerURLs, peers, &s.peers},
 		{s.cfg.ListenClientURLs, clients, &s.clients.grpc},
 		{s.cfg.ListenClientHTTPURLs, clients, &s.clients.http},
 		{s.cfg.ListenMetricsURLs, metrics, &s.clients.metrics},

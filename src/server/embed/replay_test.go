@@ -423,6 +423,8 @@ func (r *replay) check(t *testing.T, c *capture, got answer, err error) {
 		w.Expect(err).To(MatchError(context.DeadlineExceeded), "%s", c)
 	case err != nil && c.Note != "undecodable message": // as in etcd, that connection closes after the headers
 		t.Errorf("%s: %v", c, err)
+	case c.RequestHeader["Origin"] != "":
+		w.Expect(got.status).To(Equal(http.StatusForbidden), "etcd lets every web page in by default")
 	case differs:
 		w.Expect(got.status).To(Equal(other.status), other.why)
 		w.Expect(got.body).To(MatchJSON(other.body), other.why)

@@ -29,7 +29,6 @@ import (
 	"quoin.dev/server/oneport"
 	"quoin.dev/server/probe"
 	"quoin.dev/server/rpc"
-	"quoin.dev/server/webguard"
 )
 
 // standInPoll is how soon the ports respond after a start has found damage, or has begun to wait.
@@ -154,7 +153,7 @@ func (s *Server) openStandIn() error {
 	mux.Handle("/metrics", metrics.Handler(metrics.Options{
 		Config: s.cfg, Calls: s.calls, Repairs: s.repairs, Checks: &s.checks, Certificates: s.certificates,
 	}))
-	guarded, err := webguard.New(webguard.Options{Origins: s.cfg.HTTP.CORS, Hosts: s.cfg.HTTP.HostWhitelist}, mux)
+	guarded, err := s.guardClientPort(mux)
 	if err != nil {
 		return fmt.Errorf("embed: %w", err)
 	}
@@ -175,7 +174,7 @@ func (s *Server) openStandIn() error {
 		serve(s.clients.grpc, oneport.Options{NoHTTP: len(s.clients.http) > 0, Hold: hold}, orGRPC(in.grpc, guarded))
 		serve(s.clients.http, oneport.Options{NoGRPC: true}, guarded)
 	})
-	serve(s.clients.metrics, oneport.Options{NoGRPC: true}, mux)
+	serve(s.clients.metrics, oneport.Options{NoGRPC: true}, s.refuseForeignPages(mux))
 	s.standIn = in
 	return nil
 }

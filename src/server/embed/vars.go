@@ -5,6 +5,9 @@ import (
 	"expvar"
 	"fmt"
 	"net/http"
+	"os"
+
+	"quoin.dev/server/profiles"
 )
 
 // serveVars serves GET /debug/vars: the process's expvars plus this member's state. That state is not an expvar, since a process
@@ -17,6 +20,7 @@ func (s *Server) serveVars(w http.ResponseWriter, r *http.Request) {
 	}
 	vars := map[string]json.RawMessage{}
 	expvar.Do(func(kv expvar.KeyValue) { vars[kv.Key] = json.RawMessage(kv.Value.String()) })
+	vars["cmdline"], _ = json.Marshal(profiles.Redact(os.Args)) // strings always encode
 	if status, err := json.Marshal(s.Member.RaftStatus()); err == nil {
 		vars["raft.status"] = status
 	}
