@@ -21,7 +21,6 @@ import (
 
 	"quoin.dev/server/gateway"
 	"quoin.dev/server/probe"
-	"quoin.dev/server/profiles"
 	"quoin.dev/server/webguard"
 )
 
@@ -41,7 +40,7 @@ func (p *Proxy) handler() http.Handler {
 	mux.Handle(gateway.Path, p.gateway)
 	mux.Handle(gateway.BetaPath, p.gateway)
 	if p.o.EnablePprof {
-		profiles.Register(mux)
+		webguard.RegisterProfiles(mux)
 	}
 	return p.refuseForeignPages(mux)
 }

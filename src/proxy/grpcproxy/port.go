@@ -44,7 +44,7 @@ func listen(network, address string, secure *tlsfiles.Store, o oneport.Options) 
 	}
 	admission := gate.Options{Endpoint: "client", Logger: o.Logger}
 	if secure != nil {
-		admission.TLS, admission.Secured = secure.Server(), secure.Track
+		admission.TLS, admission.Tracker = secure.Server(), secure
 	}
 	return &port{Port: oneport.New(gate.New(l, admission), o), secure: secure != nil}, nil
 }

@@ -6,15 +6,24 @@ import (
 	"sync"
 
 	"go.uber.org/zap"
+
+	"quoin.dev/pkg/tlsfiles"
 )
 
-// TrackClient subjects a connection that was accepted with the configuration Client to later CRLs.
-func (c *Certs) TrackClient(conn *tls.Conn) { c.client.store.Track(conn) }
+// ClientFiles returns the store that tracks the connections of the client ports, or nil if they have no certificate.
+func (c *Certs) ClientFiles() *tlsfiles.Store { return c.client.tracker() }
 
-// TrackPeer is like TrackClient, for Peer.
-func (c *Certs) TrackPeer(conn *tls.Conn) { c.peer.store.Track(conn) }
+// PeerFiles is like ClientFiles, for the peer port.
+func (c *Certs) PeerFiles() *tlsfiles.Store { return c.peer.tracker() }
 
-// TrackDialed is like TrackClient, for Dialer. A member sends its raft log over connections of both directions.
+func (s *portTLS) tracker() *tlsfiles.Store {
+	if s == nil {
+		return nil
+	}
+	return s.store
+}
+
+// TrackDialed subjects a connection to a peer to later CRLs. A member sends its raft log over connections of both directions.
 func (c *Certs) TrackDialed(conn *tls.Conn) { c.dialer.Track(conn) }
 
 // EnforceCRLs closes the tracked connections whose certificates are revoked, until stop is closed.

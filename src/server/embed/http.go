@@ -9,7 +9,7 @@ import (
 	"quoin.dev/server/config"
 	"quoin.dev/server/gateway"
 	"quoin.dev/server/probe"
-	"quoin.dev/server/profiles"
+	"quoin.dev/server/webguard"
 )
 
 // clientHandler answers HTTP on the client port: everything that is not gRPC.
@@ -25,7 +25,7 @@ func (s *Server) clientHandler() (http.Handler, error) {
 	}
 	debug := s.cfg.Logging.Level == "debug"
 	if s.cfg.HTTP.EnablePprof || debug {
-		profiles.Register(mux)
+		webguard.RegisterProfiles(mux)
 	}
 	if debug { // these handlers accept only local requests
 		mux.HandleFunc("/debug/requests", trace.Traces)

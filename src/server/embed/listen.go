@@ -87,9 +87,9 @@ func (s *Server) listenOptions(endpoint string, secure *tls.Config, timeout time
 // listenAll opens all ports. After an error the caller closes those that are open.
 func (s *Server) listenAll() (err error) {
 	clients := s.listenOptions("client", s.certs.Client(), clientGateTimeout, s.limits.client)
-	clients.gate.Secured = s.certs.TrackClient
+	clients.gate.Tracker = s.certs.ClientFiles()
 	peers := s.listenOptions("peer", s.certs.Peer(), timeouts.Scale(peerGateTimeout, s.cfg.Raft.ElectionTimeout), s.limits.peer)
-	peers.gate.Secured = s.certs.TrackPeer
+	peers.gate.Tracker = s.certs.PeerFiles()
 	metrics := clients
 	metrics.limiter = s.limits.metric
 	for _, group := range []struct {

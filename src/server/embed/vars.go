@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"os"
 
-	"quoin.dev/server/profiles"
+	"quoin.dev/server/webguard"
 )
 
 // serveVars serves GET /debug/vars: the process's expvars plus this member's state. That state is not an expvar, since a process
@@ -20,7 +20,7 @@ func (s *Server) serveVars(w http.ResponseWriter, r *http.Request) {
 	}
 	vars := map[string]json.RawMessage{}
 	expvar.Do(func(kv expvar.KeyValue) { vars[kv.Key] = json.RawMessage(kv.Value.String()) })
-	vars["cmdline"], _ = json.Marshal(profiles.Redact(os.Args)) // strings always encode
+	vars["cmdline"], _ = json.Marshal(webguard.RedactArgs(os.Args)) // strings always encode
 	if status, err := json.Marshal(s.Member.RaftStatus()); err == nil {
 		vars["raft.status"] = status
 	}

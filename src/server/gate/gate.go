@@ -39,14 +39,17 @@ const (
 	recordHandshake = 0x16
 )
 
+// Tracker may close a connection later, for example because its certificate is revoked.
+type Tracker interface{ Track(*tls.Conn) }
+
 // Options of a Gate.
 type Options struct {
 	// Endpoint names the port in log messages: client or peer.
 	Endpoint string
 	// TLS configures handshakes. If it is nil, all connections are plaintext.
 	TLS *tls.Config
-	// Secured, if set, gets each TLS connection after its handshake.
-	Secured func(*tls.Conn)
+	// Tracker, if set, gets each TLS connection after its handshake.
+	Tracker Tracker
 	// Plain accepts plaintext connections in addition to TLS ones.
 	Plain bool
 	// Timeout bounds the wait for the handshake or the first byte; 0 = 10 s.
@@ -206,8 +209,8 @@ func (g *Gate) admit(conn net.Conn) (net.Conn, error) {
 		linger(raw)
 		return nil, err
 	}
-	if g.o.Secured != nil {
-		g.o.Secured(secure)
+	if g.o.Tracker != nil {
+		g.o.Tracker.Track(secure)
 	}
 	return secure, raw.SetDeadline(time.Time{})
 }

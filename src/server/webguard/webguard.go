@@ -1,4 +1,4 @@
-// Package webguard protects the HTTP port from web pages that the operator has not allowed.
+// Package webguard protects the HTTP port from web pages that the operator has not allowed, and keeps secrets off its debug pages.
 //
 // It has three defenses against a page in a browser that can reach the store. CORS headers make the browser hide responses from
 // origins that are not listed. Unexpected Host names are rejected, which prevents DNS rebinding (CVE-2018-1099). State-changing

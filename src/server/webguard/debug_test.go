@@ -1,4 +1,4 @@
-package profiles
+package webguard
 
 import (
 	"strings"
@@ -9,7 +9,7 @@ import (
 	"quoin.dev/api/usagepb"
 )
 
-func TestRedact(t *testing.T) {
+func TestRedactArgs(t *testing.T) {
 	for name, c := range map[string]struct{ args, want string }{ // | separates arguments, and * is a hidden value
 		"an assigned password":     {"--discovery-password=a=b|--name=m", "--discovery-password=*|--name=m"},
 		"a separate password":      {"-discovery-password|s|--name|m", "-discovery-password|*|--name|m"},
@@ -21,7 +21,7 @@ func TestRedact(t *testing.T) {
 		"files that hold a secret": {"--root-password-file|/p|--auth-token=jwt,priv-key=/k", "--root-password-file|/p|--auth-token=jwt,priv-key=/k"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			shown := strings.Join(Redact(strings.Split("quoin|"+c.args, "|")), "|")
+			shown := strings.Join(RedactArgs(strings.Split("quoin|"+c.args, "|")), "|")
 			NewWithT(t).Expect(strings.ReplaceAll(shown, usagepb.Redacted, "*")).To(Equal("quoin|" + c.want))
 		})
 	}

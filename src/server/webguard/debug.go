@@ -1,7 +1,4 @@
-// Package profiles serves /debug/pprof/, which needs no login, without the secrets of the command line.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
-package profiles
+package webguard
 
 import (
 	"io"
@@ -14,8 +11,8 @@ import (
 	"quoin.dev/api/usagepb"
 )
 
-// Register adds the pages of net/http/pprof to mux.
-func Register(mux *http.ServeMux) {
+// RegisterProfiles adds the pages of net/http/pprof to mux. They need no login, so the command line has no secrets.
+func RegisterProfiles(mux *http.ServeMux) {
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
 	mux.HandleFunc("/debug/pprof/cmdline", serveCommandLine)
 	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
@@ -26,15 +23,15 @@ func Register(mux *http.ServeMux) {
 func serveCommandLine(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	_, _ = io.WriteString(w, strings.Join(Redact(os.Args), "\x00")) // the client is gone if it fails
+	_, _ = io.WriteString(w, strings.Join(RedactArgs(os.Args), "\x00")) // the client is gone if it fails
 }
 
 // assignment matches an argument with a name and a value. A space may separate them if a script has quoted both together.
 var assignment = regexp.MustCompile(`(?s)^(\s*-*([\w.-]+)[=\s])(.*)$`)
 
-// Redact returns a command line without its secrets. It does not know which flags take a value, so whatever follows the name of a
-// secret counts as one.
-func Redact(args []string) []string {
+// RedactArgs returns a command line without its secrets. It does not know which flags take a value, so whatever follows the name of
+// a secret counts as one.
+func RedactArgs(args []string) []string {
 	shown := make([]string, len(args))
 	for i, arg := range args {
 		shown[i] = redactArgument(arg)
