@@ -168,7 +168,7 @@ type Member struct {
 	checker      *corrupt.Checker
 	clusterCheck *clustercheck.Checker
 	standing     *standing.Keeper
-	arbiter      *mixed.Arbiter
+	mixed        *mixed.Peers
 	withheld     sync.Map // by follower: the applied index at which its last snapshot was withheld
 	addresses    *addrcheck.Checker
 	readiness    *readiness.Checker
@@ -267,7 +267,6 @@ func (m *Member) run(resolver *net.Resolver) {
 		m.runCompactor,
 		func() { m.standing.Run(ctx, m.ready) },
 		func() { m.checker.Run(ctx) },
-		func() { m.arbiter.Run(ctx) },
 		m.runScrub,
 		m.syncWALBound,
 		func() { m.dir.Purge(ctx.Done(), m.neededWAL) },

@@ -1,8 +1,7 @@
 package member
 
 import (
-	"net/http"
-	"strings"
+	"errors"
 	"testing"
 	"time"
 
@@ -11,19 +10,18 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/membershippb"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/auth"
 	"quoin.dev/server/internal/legacy"
+	"quoin.dev/server/internal/safety/lineage"
 	"quoin.dev/server/raftnode"
 	"quoin.dev/storage/mvcc"
 )
 
-// What a member knows about its peers.
+// What a member takes its peers for.
 const (
-	seesQuoin   = ""
-	seesNothing = "unknown"
-	seesLax     = "3.5.27"
-	seesStrict  = "3.5.36"
+	seesQuoin  = ""
+	seesLax    = "3.5.27"
+	seesStrict = "3.5.36"
 )
 
 // startMixed starts a cluster at version 3.5 in which each member takes its peers for a release.
@@ -33,12 +31,7 @@ func startMixed(t *testing.T, sees ...string) *trio {
 	for i, m := range c.members {
 		m.awaitVersion(t, "3.7.0")
 		noError(t, m.CompareFirst(t.Context()))
-		m.arbiter.Release = func(uint64) (string, bool) {
-			if sees[i] == seesNothing {
-				return "", false
-			}
-			return sees[i], true
-		}
+		m.mixed.Release = func(uint64) string { return sees[i] }
 	}
 	c.makeLeader(t, 1)
 	noError(t, c.members[1].do(t, &pb.InternalRaftRequest{ClusterVersionSet: &membershippb.ClusterVersionSetRequest{Ver: legacy.Etcd35}}))
@@ -67,131 +60,138 @@ var (
 	futureRead = &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte("k"), Revision: 1 << 40}}}
 )
 
+// commitNestedPut commits an entry that fails during NOSPACE, except on a lax etcd.
+func (c *trio) commitNestedPut(t *testing.T) {
+	noError(t, c.members[1].raise(t.Context(), c.members[1].id, pb.AlarmType_NOSPACE))
+	c.members[1].commitUnchecked(t, txnOf(nestedPut))
+}
+
 func TestEntryThatOnlyEtcdAllows(t *testing.T) {
 	t.Parallel()
-	const applied, fenced, down = "applied", "fenced", "down"
-	for name, test := range map[string]struct{ sees, want [3]string }{
-		"lax peers":     {[3]string{seesLax, seesLax, seesLax}, [3]string{applied, applied, applied}},
-		"strict peers":  {sees: [3]string{seesStrict, seesStrict, seesStrict}},
-		"no etcd peers": {},
-		"all reject":    {[3]string{seesNothing, seesNothing}, [3]string{"", "", down}},
-		"minority":      {[3]string{seesNothing, seesLax, seesLax}, [3]string{fenced, applied, applied}},
-		"tie":           {[3]string{seesNothing, seesLax}, [3]string{fenced, applied, down}},
+	for name, test := range map[string]struct {
+		sees []string
+		want string
+	}{
+		"lax peers":             {sees: []string{seesLax, seesLax, seesLax}, want: "applied"},
+		"strict peers":          {sees: []string{seesStrict, seesStrict, seesStrict}},
+		"all have switched":     {sees: []string{seesQuoin, seesQuoin, seesQuoin}, want: "applied"},
+		"only one has met etcd": {sees: []string{seesQuoin, seesQuoin, seesLax}, want: "applied"},
 	} {
 		runSimulated(t, name, func(t *testing.T) {
-			w, c := NewWithT(t), startMixed(t, test.sees[:]...)
-			c.idle(t)
-			if test.want[2] == down {
-				c.stop(2)
-			}
-			noError(t, c.members[1].raise(t.Context(), c.members[1].id, pb.AlarmType_NOSPACE))
-			c.members[1].commitUnchecked(t, txnOf(nestedPut))
-			for i, want := range test.want {
-				if m := c.members[i]; want == fenced {
-					w.Expect(m.ReadIndex(t.Context())).To(MatchError(ErrDiffers), "the very first read fails")
-				} else if want != down {
-					noError(t, m.ReadIndex(t.Context()))
-					w.Expect(m.get(t, "k")).To(Equal(want))
-				}
+			c := startMixed(t, test.sees...)
+			c.commitNestedPut(t)
+			for _, m := range c.members {
+				noError(t, m.ReadIndex(t.Context()))
+				NewWithT(t).Expect(m.get(t, "k")).To(Equal(test.want))
 			}
 		})
 	}
 }
 
-func TestDeniedEntryDuringAnAlarm(t *testing.T) {
+func TestMemberThatWasDownAppliesWhatEtcdAllowed(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := startMixed(t, seesLax, seesLax, seesLax)
+		c.stop(0)
+		c.commitNestedPut(t)
+		c.start(t, 0)
+		noError(t, c.members[0].CompareFirst(soonCtx(t)))
+		noError(t, c.members[0].ReadIndex(t.Context()))
+		NewWithT(t).Expect(c.members[0].get(t, "k")).To(Equal("applied"))
+	})
+}
+
+// The check before a proposal may be out of date when the entry is applied.
+func TestOwnProposalsGetEveryCheckAtAnOldVersion(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		m := startMixed(t, seesQuoin, seesQuoin, seesQuoin).members[1]
+		m.enableAuth(t)
+		_, err := m.Propose(t.Context(), txnOf(nestedPut))
+		NewWithT(t).Expect(err).To(MatchError(auth.ErrUserEmpty))
+	})
+}
+
+func TestAuthenticationEndsTheMixWithALaxRelease(t *testing.T) {
 	t.Parallel()
-	for _, etcd := range []string{"denies", "denies and hashes slowly", "applies", "applies out of reach", "applies and hashes slowly"} {
-		runSimulated(t, "etcd "+etcd, func(t *testing.T) {
-			w, c := NewWithT(t), startMixed(t, seesLax, seesLax, seesQuoin)
-			m, peer := c.members[1], c.members[2]
-			m.put(t, "k", "kept")
-			m.enableAuth(t)
+	for sees, follows := range map[string]bool{seesLax: false, seesStrict: true} {
+		runSimulated(t, sees, func(t *testing.T) {
+			c := startMixed(t, sees, seesQuoin, seesQuoin)
+			c.members[1].enableAuth(t)
 			c.idle(t)
-			noError(t, m.raise(t.Context(), m.id, pb.AlarmType_NOSPACE))
-			remove := &pb.DeleteRangeRequest{Key: []byte("k")}
-			if strings.HasPrefix(etcd, "applies") {
-				root := &pb.RequestHeader{Username: auth.Root, AuthRevision: m.access.Root().Revision}
-				peer.store.LockApply()
-				err := peer.View(func(s *apply.State) error {
-					return s.Apply(&pb.InternalRaftRequest{Header: root, DeleteRange: remove}, 0, false).Err
-				})
-				peer.store.UnlockApply()
-				noError(t, err)
-			}
-			if etcd == "applies out of reach" {
-				c.isolate(2)
-			}
-			if strings.HasSuffix(etcd, "slowly") {
-				c.delayHashes(3 * m.cfg.RequestTimeout())
-			}
-			m.commitUnchecked(t, &pb.InternalRaftRequest{DeleteRange: remove})
-			err := m.ReadIndex(t.Context())
-			if etcd == "applies" {
-				w.Expect(err).To(MatchError(ErrDiffers), "although it is in the majority")
-				return
-			}
-			noError(t, err)
-			w.Expect(m.get(t, "k")).To(Equal("kept"))
-			if strings.HasPrefix(etcd, "applies") {
-				c.heal()
-				w.Eventually(m.ServesKeys, 3*time.Minute, time.Second).Should(MatchError(ErrDiffers))
-			} else {
-				w.Consistently(m.ServesKeys, time.Minute, time.Second).Should(Succeed())
-			}
+			NewWithT(t).Expect(c.members[0].tracker.HasLeader()).To(Equal(follows))
 		})
 	}
 }
 
-func (c *trio) delayHashes(delay time.Duration) {
-	c.intercept(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
-		if r.URL.Path == "/members/hashkv" {
-			select {
-			case <-time.After(delay):
-			case <-r.Context().Done():
+// stopContested stops the cluster as if an earlier release had contested an entry on some members.
+func (c *trio) stopContested(t *testing.T, contested ...int) {
+	for _, i := range contested {
+		c.members[i].fence.SetStanding(lineage.Standing{Contested: true})
+	}
+	c.stopAll()
+}
+
+func TestContestedMajorityDoesNotUndoAWriteOfEtcd(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w, c := NewWithT(t), startMixed(t, seesStrict, seesStrict, seesLax)
+		expectRefusals := func() {
+			for _, m := range c.members[:2] {
+				w.Expect(errors.Join(m.ReadIndex(t.Context()), m.ServesKeys())).To(MatchError(ErrDiffers))
 			}
 		}
-		next.ServeHTTP(w, r)
+		c.commitNestedPut(t)
+		noError(t, c.members[0].reads.Wait(t.Context()))
+		noError(t, c.members[2].reads.Wait(t.Context()))
+		c.stopContested(t, 0, 1)
+		c.start(t, 0, 1, 2)
+		expectRefusals()
+		w.Consistently(c.members[2].fence.Standing, 3*time.Minute, time.Second).Should(HaveField("Outvoted", false))
+
+		c.stopAll()
+		c.start(t, 0, 1)
+		expectRefusals()
 	})
 }
 
-func TestPeersAreComparedConcurrently(t *testing.T) {
+func TestContestedMinorityGetsTheWriteThatItRejected(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		const delay = 4 * time.Second
-		c := startMixed(t, seesNothing, seesNothing, seesNothing)
-		m := c.members[1]
-		c.idle(t)
-		c.delayHashes(delay)
-		noError(t, m.raise(t.Context(), m.id, pb.AlarmType_NOSPACE))
-		m.commitUnchecked(t, txnOf(nestedPut))
-		begun := time.Now()
-		noError(t, m.ReadIndex(t.Context()))
-		NewWithT(t).Expect(time.Since(begun)).To(And(BeNumerically(">=", delay), BeNumerically("<", 2*delay)))
+		c := startMixed(t, seesStrict, seesLax, seesLax)
+		c.commitNestedPut(t)
+		noError(t, c.members[0].reads.Wait(t.Context()))
+		c.stopContested(t, 0)
+		c.start(t, 0, 1, 2)
+		c.expectSelfRepair(t, 0, 1)
+		expectServes(t, c.members[0], "k", "applied")
 	})
 }
 
-func TestRejectedEntryDelaysNothing(t *testing.T) {
-	t.Parallel()
-	for sees, r := range map[string]*pb.InternalRaftRequest{
-		seesQuoin: txnOf(nestedPut), seesStrict: txnOf(nestedPut), seesNothing: txnOf(plainPut, futureRead),
-	} {
-		runSimulated(t, "peers "+sees, func(t *testing.T) {
-			c := startMixed(t, sees, sees, sees)
-			m := c.members[1]
-			if sees != seesNothing {
-				m.enableAuth(t)
-				c.idle(t)
-			}
-			begun := time.Now()
-			m.commitUnchecked(t, r)
-			noError(t, m.ReadIndex(t.Context()))
-			NewWithT(t).Expect(time.Since(begun)).To(BeNumerically("<", m.cfg.Raft.ElectionTimeout/2))
-		})
-	}
+func TestContestEndsWhenAllVotersAgree(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w, c := NewWithT(t), startMixed(t, seesQuoin, seesQuoin, seesQuoin)
+		c.stopContested(t, 0, 1)
+		c.start(t, 0, 1)
+		w.Consistently(c.members[0].fence.Standing, 3*time.Minute, time.Second).Should(HaveField("Contested", true))
+		noError(t, c.members[0].ReadIndex(t.Context()))
+		c.start(t, 2)
+		for _, m := range c.members {
+			w.Eventually(m.fence.Standing, 3*time.Minute, time.Second).Should(BeZero())
+		}
+	})
+}
+
+func TestNewMemberHasWhatEtcdAllowed(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := startMixed(t, seesLax, seesLax, seesLax)
+		c.commitNestedPut(t)
+		c.idle(t)
+		m := c.addLearner(t, c.members[1]).Member
+		noError(t, m.CompareFirst(soonCtx(t)))
+		expectServes(t, m, "k", "applied")
+	})
 }
 
 func TestOnlyTheChosenBranchKeepsATransactionOutOfTheLog(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		w, m := NewWithT(t), startMixed(t, seesLax, seesLax, seesLax).members[1]
+		w, m := NewWithT(t), startMixed(t, seesStrict, seesStrict, seesStrict).members[1]
 		propose := func() error {
 			r := txnOf(plainPut)
 			r.Txn.Compare = []*pb.Compare{{Key: []byte("k"), TargetUnion: &pb.Compare_Version{}}}

@@ -8,14 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"go.uber.org/zap"
-
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/apply"
 	"quoin.dev/server/internal/cluster/peerhttp"
-	"quoin.dev/server/internal/safety/standing"
-	"quoin.dev/server/membership"
 	"quoin.dev/storage/backend"
 )
 
@@ -86,9 +82,6 @@ func (m *Member) recheck(ctx context.Context) (decided bool) {
 	return err == nil || m.ServesKeys() != nil
 }
 
-// compareTimeout allows for a peer that takes a minute to hash, and bounds the growing pauses between the rounds.
-const compareTimeout = 5 * time.Minute
-
 // hashTimes returns how long a slow peer takes to hash this member's data, in whole seconds: by reading the file, and from its running
 // checksums, for which it walks the key index.
 func (m *Member) hashTimes() (scan, running time.Duration) {
@@ -98,29 +91,4 @@ func (m *Member) hashTimes() (scan, running time.Duration) {
 		scan = running + time.Duration(b.SizeInUse()/bytesPerSecond)*time.Second
 	})
 	return scan, running
-}
-
-// compareWith is mixed.Deps.CompareWith. A peer that differs is not done, in case a snapshot puts this member back into service.
-func (m *Member) compareWith(ctx context.Context, peer uint64) (done bool) {
-	if !slices.Contains(m.topology.Voters(), peer) {
-		return true
-	}
-	pointless := func() bool { return m.abstains() || m.transport.ActiveSince(peer).IsZero() }
-	if pointless() {
-		return false
-	}
-	scan, _ := m.hashTimes()
-	ctx, cancel := context.WithTimeout(ctx, compareTimeout+2*scan)
-	defer cancel()
-	err := m.checker.CompareWith(ctx, peer, m.recheckTimeout()+scan, func(_ error, differs bool) {
-		if differs {
-			m.logger.Error("this member rejected a request that etcd may have acknowledged, and now differs from a peer; compare their keys before you rebuild one",
-				zap.String("peer-id", membership.FormatID(peer)))
-			m.standing.Send(standing.Lack)
-		}
-		if differs || pointless() {
-			cancel()
-		}
-	})
-	return err == nil
 }

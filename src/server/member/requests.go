@@ -26,18 +26,10 @@ func (m *Member) ProposeFor(ctx context.Context, who auth.Identity, r *pb.Intern
 			return apply.Result{}, err
 		}
 	}
-	if err := m.arbiter.Admit(ctx, who, r); err != nil {
+	if err := m.mixed.Admit(ctx, who, r); err != nil {
 		return apply.Result{}, err
 	}
-	result, err := m.access.ProposeFor(ctx, who, r)
-	if err != nil || !proposal.ReturnsKeys(r) {
-		return result, err
-	}
-	if err := m.arbiter.Await(ctx); err != nil {
-		result.Reads.Release()
-		return apply.Result{}, err
-	}
-	return result, nil
+	return m.access.ProposeFor(ctx, who, r)
 }
 
 // ReadIndex returns when a read of the local state is linearizable.
@@ -49,10 +41,7 @@ func (m *Member) ReadIndex(ctx context.Context) error {
 	if err := m.awaitCompared(ctx); err != nil {
 		return err
 	}
-	if err := m.reads.Wait(ctx); err != nil {
-		return err
-	}
-	return m.arbiter.Await(ctx)
+	return m.reads.Wait(ctx)
 }
 
 // View runs f on the current state. f must not retain it, because a snapshot may replace it. Errors: ErrStopped and those of f.

@@ -67,7 +67,7 @@ func (m *Member) wire(o Options) error {
 		return err
 	}
 	m.wireRequests()
-	m.wireArbiter(o.Context)
+	m.wireMixed(o.Context)
 	m.wireApplier()
 	m.wireCatchup()
 	m.wireFence()
@@ -176,12 +176,13 @@ func (m *Member) wireApplier() {
 		AwaitVote: m.fence.AwaitVote, Reads: m.reads, Dialect: m.proposer.Dialect,
 		AwaitSynced: func() error { return m.node.AwaitSynced(m.store.Applied.Load()) },
 	}
+	sampled := m.logger.WithOptions(zap.WrapCore(twentyEachMinute))
 	m.applier = applier.New(applier.Deps{
 		ID: m.id, Config: m.cfg, Logger: m.logger, Meter: m.meter, Stopper: m.stopper, OnFatal: m.fatal, Node: m.node,
 		Store: m.store, Snaps: m.dir.Snaps, WAL: m.dir.WAL, Quota: m.quota,
 		Proposer: m.proposer, Snapshots: m.snapshots, Links: m.links, Installed: m.onInstalled,
 		Alarmed: m.sendEither(standing.Raise, standing.Disarm),
-		V2:      legacy.V2Warner{Logger: m.logger.WithOptions(zap.WrapCore(twentyEachMinute))}, Overrules: m.arbiter.Overrules,
+		V2:      legacy.V2Warner{Logger: sampled}, SampledLogger: sampled, PeersAllow: m.mixed.Allow,
 	}, m.dir.Snapshot)
 }
 

@@ -8,26 +8,20 @@ import (
 
 	"quoin.dev/server/internal/legacy"
 	"quoin.dev/server/internal/request/mixed"
-	"quoin.dev/server/internal/safety/standing"
 )
 
-func (m *Member) wireArbiter(ctx context.Context) {
+func (m *Member) wireMixed(ctx context.Context) {
 	atStart := m.surveyReleases(ctx)
-	m.arbiter = mixed.New(mixed.Deps{
-		Config: m.cfg, Logger: m.logger.WithOptions(zap.WrapCore(twentyEachMinute)), Stopper: m.stopper, Reads: m.reads,
-		Dialect: m.proposer.Dialect, View: m.store.View, Users: m.store.Auth, Alarmed: func() bool { return len(m.Alarms()) > 0 },
-		Peers: m.topology.Others, CompareWith: m.compareWith, ServesKeys: m.ServesKeys,
-		Compare: func(ctx context.Context) { m.recheck(ctx) },
-		Release: func(id uint64) (string, bool) {
+	m.mixed = &mixed.Peers{
+		Logger: m.logger.WithOptions(zap.WrapCore(twentyEachMinute)), Reads: m.reads, Dialect: m.proposer.Dialect,
+		View: m.store.View, Users: m.store.Auth, IDs: m.topology.Others,
+		Release: func(id uint64) string {
 			if release, connected := m.transport.EtcdVersion(id); connected {
-				return release, true
+				return release
 			}
-			release, ok := atStart[id]
-			return release, ok
+			return atStart[id]
 		},
-		Contested:    m.standing.State().Contested,
-		SetContested: m.sendEither(standing.Contest, standing.Uncontest),
-	})
+	}
 }
 
 // surveyReleases returns the releases of the peers that run an etcd before 3.7. The first entries may be applied before those connect.

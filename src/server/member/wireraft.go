@@ -99,7 +99,7 @@ func (w witnessedWAL) Append(state *raftpb.HardState, entries []*raftpb.Entry) e
 type events struct{ m *Member }
 
 func (e events) Process(_ context.Context, message *raftpb.Message) error {
-	if e.m.dir.Accepts(message.GetFrom()) {
+	if from := message.GetFrom(); e.m.dir.Accepts(from) && e.m.mixed.Accepts(from) {
 		e.m.node.Step(message)
 		e.m.catchup.Observe(message)
 	}

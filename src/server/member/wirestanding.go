@@ -25,7 +25,10 @@ func (m *Member) wireStanding() error {
 			m.fence.SetStanding(s)
 			m.repairs.SetKeepsOutvoted(s.Outvoted)
 		},
-		Compare:      func(ctx context.Context) error { return m.checker.Initial(ctx) },
+		Compare: func(ctx context.Context) error {
+			m.settleContest(ctx)
+			return m.checker.Initial(ctx)
+		},
 		PeerContests: m.fence.PeerContests, Advice: m.disputeAdvice(),
 		Obstacle: func() error {
 			if !m.cfg.Cluster.AutoRejoin {

@@ -16,6 +16,7 @@ import (
 	"quoin.dev/server/internal/legacy"
 	"quoin.dev/server/internal/request/rootuser"
 	"quoin.dev/server/logging"
+	"quoin.dev/server/membership"
 )
 
 // directories checks the data and WAL directories.
@@ -61,6 +62,11 @@ func (r *report) contents() {
 	if legacy.Is(status.ClusterVersion) {
 		r.add(Warning, flag, "when you no longer need a rollback, run `quoinctl migrate finalize`",
 			"the cluster version is %s; quoin keeps the data readable by that etcd version", status.ClusterVersion)
+	}
+	if refusal := legacy.CheckPermissions(status.ClusterVersion); status.AuthAmongEtcd && refusal != nil {
+		minor, _ := membership.ParseMinor(status.ClusterVersion) // CheckPermissions has parsed it
+		r.add(Warning, flag, legacy.PermissionsStep(int64(minor.Minor)),
+			"authentication is enabled, so the member does not start while a peer runs an etcd release that lacks permission checks")
 	}
 	if status.V2Auth {
 		r.add(Warning, flag, legacy.V2AuthStep, "%s", legacy.V2AuthLoss)

@@ -1,6 +1,7 @@
 package legacy
 
 import (
+	"fmt"
 	"math"
 
 	"github.com/coreos/go-semver/semver"
@@ -11,9 +12,6 @@ import (
 type Check map[int64]int64
 
 const never = math.MaxInt64
-
-// Laxest is a release that skips every Check.
-const Laxest = Etcd34
 
 // The checks.
 var (
@@ -35,4 +33,28 @@ var (
 func (c Check) SkippedBy(release string) bool {
 	v, err := semver.NewVersion(release)
 	return err == nil && v.Major == 3 && v.Patch < c[v.Minor]
+}
+
+// CheckPermissions returns an error if an etcd release must not share a cluster with quoin while authentication is enabled. Nobody can
+// tell which entries such a member applies during an alarm, and its clients could bypass quoin's checks.
+func CheckPermissions(release string) error {
+	v, err := semver.NewVersion(release)
+	if err != nil || v.Major != 3 || v.Patch >= firstWithPermissions(v.Minor) {
+		return nil
+	}
+	return fmt.Errorf("etcd %s lacks permission checks, and cannot share a cluster with quoin while authentication is enabled; %s",
+		release, PermissionsStep(v.Minor))
+}
+
+// PermissionsStep says how to migrate from a minor version of etcd before 3.7 while authentication is enabled.
+func PermissionsStep(minor int64) string {
+	const allAtOnce = "stop all etcd members, and then start quoin on each"
+	if patch := firstWithPermissions(minor); patch != never {
+		return fmt.Sprintf("first upgrade the etcd members to 3.%d.%d or later, or %s", minor, patch, allAtOnce)
+	}
+	return allAtOnce
+}
+
+func firstWithPermissions(minor int64) (patch int64) {
+	return max(NestedPermissions[minor], PutOptions[minor], PermissionsInAlarm[minor])
 }

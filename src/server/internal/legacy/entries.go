@@ -2,16 +2,16 @@ package legacy
 
 import (
 	"bytes"
+	"cmp"
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 
 	"golang.org/x/crypto/bcrypt"
 	"google.golang.org/protobuf/encoding/protowire"
-
-	"cmp"
-	"crypto/rand"
-	"encoding/base64"
-	"encoding/json"
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/server/membership"
@@ -59,7 +59,27 @@ func (d Dialect) Marshal(r *pb.InternalRaftRequest) ([]byte, error) {
 		value, err := json.Marshal(map[string]any{"name": set.MemberAttributes.GetName(), "clientURLs": set.MemberAttributes.GetClientUrls()})
 		return v2Put(r.Header.GetID(), "/0/members/"+membership.FormatID(set.Member_ID)+"/attributes", string(value)), err
 	}
+	if d.MaySkipChecks() && !slices.ContainsFunc(d.EtcdPeers(), NestedCost.SkippedBy) {
+		r.ID = r.Header.GetID() // see Checked
+	}
 	return r.MarshalVT()
+}
+
+// Checked reports whether the proposer of an entry has marked it as subject to every Check. The mark repeats the request ID in the field
+// that held it before etcd 3.0. Every release reads that field, and none writes it together with a header.
+func Checked(r *pb.InternalRaftRequest) bool { return r.ID != 0 && r.Header != nil }
+
+// CheckAuthEnable returns an error if a connected peer fails CheckPermissions.
+func (d Dialect) CheckAuthEnable() error {
+	if !d.MaySkipChecks() {
+		return nil
+	}
+	for _, release := range d.EtcdPeers() {
+		if err := CheckPermissions(release); err != nil {
+			return fmt.Errorf("etcdserver: cannot enable authentication during this migration: %w", err)
+		}
+	}
+	return nil
 }
 
 // v2Put encodes the first four fields of a v2 request.

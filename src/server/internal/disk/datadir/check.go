@@ -23,6 +23,7 @@ type Status struct {
 	SnapshotLost   bool     // the start will recreate a .snap file
 	Copied         bool     // from a running member, so the last writes may be missing
 	V2Auth         bool     // is enabled, and the start will discard it
+	AuthAmongEtcd  bool     // etcd has run here last, with authentication and with peers
 	Nearby         []string // misplaced data that a member without a log would not use
 	ClusterVersion string
 	// Repairable is damage that the start, or the first scrub after it, will try to repair.
@@ -42,6 +43,7 @@ func Check(fsys vfs.FS, cfg *config.Config) (Status, error) {
 	}
 	status := Status{HasLog: s.hasLog, SnapshotLost: s.snapshotLost, Copied: s.short, Repairable: s.inObsolete, ClusterVersion: s.db.version}
 	status.V2Auth = s.v2Loss.Auth
+	status.AuthAmongEtcd = s.db.authEnabled && s.takesOverAmongPeers()
 	if d, ok := errors.AsType[*Damage](err); ok && d.Remedy != Manual {
 		if err = aside.New(fsys, cfg.MemberDir(), cfg.Storage.MaxRepairs, zap.NewNop()).Admit(d.Found); err == nil {
 			return Status{HasLog: true, Repairable: d.Found}, nil

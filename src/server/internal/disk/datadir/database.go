@@ -34,7 +34,8 @@ type database struct {
 	version        string // of the cluster
 	storageVersion string
 	// served means that the data went through a cluster with a leader.
-	served bool
+	served      bool
+	authEnabled bool
 	// refusesPuts means that authentication or an alarm may make a put fail.
 	refusesPuts bool
 	// revision is that of the newest key row, and newest is that row, or nil for a tombstone.
@@ -79,7 +80,8 @@ func (db *database) read(v *backend.View, at backend.Revision, newest []byte) (e
 	db.version, db.storageVersion = schema.ClusterVersion(v), schema.StorageVersion(v)
 	db.unsealed = !v.Sealed()
 	db.served = newest != nil || db.version != ""
-	db.refusesPuts = len(alarms) > 0 || schema.AuthEnabled(v)
+	db.authEnabled = schema.AuthEnabled(v)
+	db.refusesPuts = len(alarms) > 0 || db.authEnabled
 	db.revision, db.compacted = at.Main, max(compaction.Scheduled, compaction.Finished)
 	if len(newest) == 0 {
 		return nil

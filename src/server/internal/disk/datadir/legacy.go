@@ -45,22 +45,36 @@ func (s *survey) snapshotFile() *raftpb.Snapshot {
 	return snapshot
 }
 
-// checkLegacyPeers rejects the first start on a directory of an old release while a peer is running that is too old.
+// checkLegacyPeers rejects a takeover from an old release while a peer is running that is too old.
 func (d *Dir) checkLegacyPeers() error {
-	if !legacy.Is(d.found.db.version) || d.found.log == nil || d.found.usedByQuoin() || !d.found.logIsElected() || d.found.startsWithoutPeers() {
+	s := d.found
+	exposed := legacy.Is(s.db.version) || s.db.authEnabled && legacy.MaySkipChecks(s.db.version)
+	if !exposed || !s.takesOverAmongPeers() {
 		return nil
 	}
-	urls, _ := d.found.peerURLs(d.found.claim().MemberID)
+	urls, _ := s.peerURLs(s.claim().MemberID)
 	refusals := make([]error, len(urls))
 	var asking sync.WaitGroup
 	for i, url := range urls {
-		asking.Go(func() { refusals[i] = legacy.CheckPeer(url, d.PeerVersion(url), d.found.db.version) })
+		asking.Go(func() { refusals[i] = s.checkPeer(url, d.PeerVersion(url)) })
 	}
 	asking.Wait()
 	if err := cmp.Or(refusals...); err != nil {
 		return fmt.Errorf("member: %w. The data directory is unchanged", err)
 	}
 	return nil
+}
+
+// takesOverAmongPeers reports whether etcd has run on the directory last, as one of several members.
+func (s *survey) takesOverAmongPeers() bool {
+	return s.log != nil && (s.db.unsealed || !s.usedByQuoin()) && s.logIsElected() && !s.startsWithoutPeers()
+}
+
+func (s *survey) checkPeer(url, release string) error {
+	if err := legacy.CheckPermissions(release); err != nil && s.db.authEnabled {
+		return fmt.Errorf("the peer %s: %w", url, err)
+	}
+	return legacy.CheckPeer(url, release, s.db.version)
 }
 
 // usedByNewer reports whether the files hold something that etcd 3.4 does not write. The cluster version alone does not tell: a new

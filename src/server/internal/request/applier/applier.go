@@ -25,7 +25,6 @@ import (
 	"quoin.dev/server/internal/disk/quota"
 	"quoin.dev/server/internal/disk/store"
 	"quoin.dev/server/internal/legacy"
-	"quoin.dev/server/internal/request/mixed"
 	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/server/membership"
 	"quoin.dev/storage/backend"
@@ -80,8 +79,10 @@ type Deps struct {
 	Snapshots Snapshots
 	Links     Links
 	V2        legacy.V2Warner
-	// Overrules reports whether an entry that has failed must be applied, because etcd members do.
-	Overrules func(s *apply.State, r *pb.InternalRaftRequest, index uint64, err error) bool
+	// SampledLogger is for what every entry may cause.
+	SampledLogger *zap.Logger
+	// PeersAllow is mixed.Peers.Allow.
+	PeersAllow func(*apply.State, *pb.InternalRaftRequest) bool
 	// Alarmed is called when a CORRUPT alarm that names this member is raised or disarmed.
 	Alarmed func(raised bool)
 	// Installed is called after a snapshot was installed.
@@ -107,7 +108,7 @@ type Applier struct {
 	request     pb.InternalRaftRequest // reused for each entry
 	completions []completion           // of the open batch
 	began       time.Time              // when the current entry started
-	overruled   bool                   // the open batch has an entry that a replay might reject
+	overruled   bool                   // the open batch has an entry that was rejected, but that a replay might apply
 	halted      bool                   // the member is stopping or has failed, and nothing more may be applied
 }
 
@@ -245,8 +246,8 @@ func (a *Applier) applyRequest(e *raftpb.Entry) {
 	} else {
 		result = a.state.Apply(r, e.GetIndex(), w != nil)
 	}
-	if result.Err != nil && damage.As(result.Err) == nil && a.Overrules(a.state, r, e.GetIndex(), result.Err) {
-		result, a.overruled = mixed.ApplyWaived(a.state, r, e.GetIndex(), w != nil), true
+	if result.Err != nil && damage.As(result.Err) == nil && a.state.EtcdMayAllow(r) {
+		result = a.followEtcd(r, e.GetIndex(), w != nil, result)
 	}
 	if result.Err != nil && damage.As(result.Err) != nil {
 		a.halted = true
@@ -268,6 +269,17 @@ func (a *Applier) applyRequest(e *raftpb.Entry) {
 	if w != nil {
 		a.completions = append(a.completions, completion{w, proposal.Outcome{Result: result, ApplyStart: begun, ApplyEnd: a.began}})
 	}
+}
+
+// followEtcd applies an entry that has failed, unless the etcd peers reject it too.
+func (a *Applier) followEtcd(r *pb.InternalRaftRequest, index uint64, wanted bool, failed apply.Result) apply.Result {
+	if !a.PeersAllow(a.state, r) {
+		a.overruled = true
+		return failed
+	}
+	a.SampledLogger.Warn("applied a request that only old etcd releases allow; quoin rejects it from its own clients",
+		zap.String("user", r.GetHeader().GetUsername()), zap.Uint64("index", index), zap.Error(failed.Err))
+	return a.state.ApplyAllowed(r, index, wanted)
 }
 
 // requestOf decodes an entry. It returns nil if there is nothing to apply. The result is valid until the next call.

@@ -249,18 +249,20 @@ func TestRequestOfANewerVersionIsReportedAsSuch(t *testing.T) {
 	l.Store.UnlockApply()
 }
 
-// A replay might reject the entry, so the database must have it first.
-func TestOnlyABatchWithAnOverruledEntryIsFlushedAtOnce(t *testing.T) {
+// A replay might not know the peers, and apply the entry. So the database must have it first.
+func TestEntryThatThePeersRejectIsFlushedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, l := NewWithT(t), newLoop(t)
-		l.Overrules = func(_ *apply.State, r *pb.InternalRaftRequest, _ uint64, _ error) bool { return r.Txn != nil }
+		l.PeersAllow = func(*apply.State, *pb.InternalRaftRequest) bool { return false }
+		l.state.Members.SetVersion("3.6.0")
 		write := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: put(nil).Put}}
-		l.add(raise(pb.AlarmType_NOSPACE), &pb.InternalRaftRequest{Txn: &pb.TxnRequest{Success: []*pb.RequestOp{write}}})
+		nested := &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{Success: []*pb.RequestOp{write}}}}
+		l.add(raise(pb.AlarmType_NOSPACE), &pb.InternalRaftRequest{Txn: &pb.TxnRequest{Success: []*pb.RequestOp{nested}}})
 		l.add(put(nil))
 		synctest.Wait()
 		durable, _ := l.backend.Durable()
 		w.Expect(durable).To(BeEquivalentTo(2))
-		w.Expect(l.Store.Revision()).To(BeEquivalentTo(2))
+		w.Expect(l.Store.Revision()).To(BeEquivalentTo(1))
 	})
 }
 

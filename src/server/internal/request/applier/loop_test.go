@@ -77,7 +77,7 @@ func newLoop(t *testing.T, options ...func(*store.Store)) *loop {
 	l.Applier = New(Deps{
 		ID: 1, Config: cfg, Logger: logger, Meter: stats.New(), Stopper: stopper.New(), Store: s, Snaps: snaps,
 		Quota: quota.New(quota.Options{}), Node: d, WAL: d, Proposer: d, Links: d, Snapshots: d, V2: legacy.V2Warner{Logger: logger},
-		Overrules: func(*apply.State, *pb.InternalRaftRequest, uint64, error) bool { return false },
+		SampledLogger: logger, PeersAllow: func(*apply.State, *pb.InternalRaftRequest) bool { return true },
 		Alarmed:   func(raised bool) { d.record("alarmed %t", raised) },
 		Installed: func() { d.record("installed, installing %t", l.Installing()) },
 		OnFatal:   func(err error) { l.fatal = err },

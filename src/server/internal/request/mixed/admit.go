@@ -11,16 +11,17 @@ import (
 	"quoin.dev/server/internal/legacy"
 )
 
-// Admit precedes the permission check of a client's request. If a peer lacks a check that the request needs, it brings the state up to
-// date. It rejects a transaction whose reads would fail here while the etcd peers apply its writes.
-func (a *Arbiter) Admit(ctx context.Context, who auth.Identity, r *pb.InternalRaftRequest) error {
-	if !a.Dialect.MaySkipChecks() || !slices.ContainsFunc(neededChecks(a.Users.View(), a.Alarmed(), who, r), a.peerLacks) {
+// Admit precedes the permission check of a client's request. It rejects a transaction whose reads would fail here while the etcd peers
+// apply its writes.
+func (p *Peers) Admit(ctx context.Context, who auth.Identity, r *pb.InternalRaftRequest) error {
+	skipsReads := func(id uint64) bool { return legacy.ForeignReads.SkippedBy(p.Release(id)) }
+	if !p.Dialect.MaySkipChecks() || !readsBesideWrites(r.Txn) || !slices.ContainsFunc(p.IDs(), skipsReads) {
 		return nil
 	}
-	if err := a.Reads.Wait(ctx); err != nil || !readsBesideWrites(r.Txn) {
+	if err := p.Reads.Wait(ctx); err != nil {
 		return err
 	}
-	return a.View(func(s *apply.State) error {
+	return p.View(func(s *apply.State) error {
 		if err := s.Auth.View().Decide(who, r, s.Leases); err != nil { // the outcome would reveal that of the comparisons
 			return err
 		}
@@ -29,33 +30,6 @@ func (a *Arbiter) Admit(ctx context.Context, who auth.Identity, r *pb.InternalRa
 		reads.Release()
 		return err
 	})
-}
-
-func (a *Arbiter) peerLacks(c legacy.Check) bool {
-	return anyLacks(a.peers(), c)
-}
-
-// neededChecks returns the checks that may be the only ones to reject a request, if this member is behind.
-func neededChecks(users *auth.View, alarmed bool, who auth.Identity, r *pb.InternalRaftRequest) (checks []legacy.Check) {
-	if users.Enabled() && alarmed {
-		checks = append(checks, legacy.PermissionsInAlarm)
-	}
-	// After a revocation, every release denies the writes too, unless the token is newer than the revocation.
-	if readsBesideWrites(r.Txn) || r.Txn != nil && who.Revision > users.Revision() {
-		checks = append(checks, legacy.ForeignReads)
-	}
-	var nested, putOptions bool
-	for _, op := range slices.Concat(r.Txn.GetSuccess(), r.Txn.GetFailure()) {
-		nested = nested || op.GetRequestTxn() != nil
-		putOptions = putOptions || op.GetRequestPut().GetLease() != 0 || op.GetRequestPut().GetPrevKv()
-	}
-	if nested {
-		checks = append(checks, legacy.NestedCost) // a release with this check has the others for nested transactions
-	}
-	if putOptions && users.Enabled() {
-		checks = append(checks, legacy.PutOptions)
-	}
-	return checks
 }
 
 // readsBesideWrites reports whether either branch has fallibleReads. r may be nil.

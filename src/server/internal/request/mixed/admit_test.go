@@ -9,7 +9,6 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/auth"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
@@ -17,11 +16,8 @@ import (
 
 func TestAdmitTriesTheReadsOfATransactionThatWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, s, f := NewWithT(t), newState(t), newFakeCluster()
-		f.releases[1] = "3.6.14"
-		a := New(f.deps())
-		a.Users, a.Alarmed = s.Auth, func() bool { return false }
-		a.View = func(read func(*apply.State) error) error { return read(s) }
+		w, s := NewWithT(t), newState(t)
+		a := newPeers(s, "3.6.14")
 		admit := func(who auth.Identity, revision int64) error {
 			r := txn(put("own", 0))
 			read := &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte("own"), Revision: revision}}

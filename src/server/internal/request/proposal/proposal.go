@@ -216,11 +216,13 @@ func (p *Proposer) begin(term uint64, who auth.Identity, r *pb.InternalRaftReque
 	return request, err
 }
 
-// checkLegacy rejects a request here that would fail when quoin applies it, but succeed on early patch releases of etcd 3.4 to 3.6.
+// checkLegacy rejects a request that could make quoin and early patch releases of etcd 3.4 to 3.6 disagree.
 func (p *Proposer) checkLegacy(r *pb.InternalRaftRequest, framed bool) error {
 	switch {
 	case legacy.GrantsNoKeys(r):
 		return auth.ErrInvalidAuthMgmt
+	case r.AuthEnable != nil:
+		return p.Dialect.CheckAuthEnable()
 	case r.Txn != nil && !framed && p.Dialect.MaySkipChecks() && apply.Cost(r) > 0 && len(p.SpaceAlarms()) > 0: // legacy.NestedCost
 		return apply.ErrNoSpace
 	}

@@ -6,6 +6,7 @@ type Standing struct {
 	// InDoubt means that a peer had another hash, and no majority has confirmed this member's since.
 	InDoubt bool `json:"tied,omitempty"`
 	// Contested means that the member rejected an entry that etcd may have acknowledged, and not every voter has agreed since.
+	// Only releases up to 0.6.0 reject such entries.
 	Contested bool `json:"contested,omitempty"`
 	// Lacking means that a voter then had other keys. No majority can undo that.
 	Lacking bool `json:"lacking,omitempty"`

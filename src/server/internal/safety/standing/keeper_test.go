@@ -53,13 +53,13 @@ func TestDisputeOutlastsARestart(t *testing.T) {
 }
 
 func TestStandingIsStoredAtTheStartAndAfterEachChange(t *testing.T) {
-	f := newFixture(lineage.Standing{})
+	f := newFixture(lineage.Standing{Contested: true})
 	f.Start(false)
-	for _, e := range []Event{Contest, Contest, begin, Uncontest} {
+	for _, e := range []Event{begin, Uncontest, Uncontest} {
 		f.Send(e)
 	}
 	w := NewWithT(t)
-	w.Expect(f.stores).To(Equal([]lineage.Standing{{}, {Contested: true}, {}}))
+	w.Expect(f.stores).To(Equal([]lineage.Standing{{Contested: true}, {}}))
 	w.Expect(f.logged()).To(BeEmpty(), "the member was ready all the time")
 	w.Expect(f.wake).To(BeEmpty(), "no comparison is due")
 }

@@ -38,7 +38,7 @@ func (k *Keeper) Run(ctx context.Context, ready <-chan struct{}) {
 		case <-k.wake:
 		case <-ticker.C:
 		}
-		if s := k.State(); s.Status != Sound && (s.Status != Outvoted || k.mayRepair()) {
+		if s := k.State(); (s.Status != Sound || s.Contested) && (s.Status != Outvoted || k.mayRepair()) {
 			_, done = k.review(ctx, true)
 		}
 	}

@@ -48,7 +48,7 @@ func (p Policy) PrefersAlarm() bool { return p >= Alarm }
 // after the last suspicion, or, if the operator prefers the alarm, by any confirm and by Disarm.
 type State struct {
 	Status Status
-	// Contested means that the member rejected an entry that etcd may have acknowledged, and not every voter has agreed since.
+	// Contested is lineage.Standing.Contested. No event sets it.
 	Contested bool
 
 	policy   Policy
@@ -70,8 +70,7 @@ const (
 	Lack
 	// Installed: a snapshot has replaced the data.
 	Installed
-	// Contest and Uncontest set and clear State.Contested.
-	Contest
+	// Uncontest: every voter has the same data as this member, which was Contested.
 	Uncontest
 	// Raise and Disarm follow the CORRUPT alarm that names this member.
 	Raise
@@ -88,8 +87,8 @@ const (
 
 func step(s State, e Event) State {
 	switch e {
-	case Contest, Uncontest:
-		s.Contested = e == Contest
+	case Uncontest:
+		s.Contested = false
 	case Raise, Disarm:
 		s.alarmed = e == Raise
 	case begin:
