@@ -2,12 +2,17 @@ package e2e
 
 import (
 	"os"
+	"path/filepath"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/quoin/e2e/cluster"
+	"quoin.dev/storage/layout"
+	"quoin.dev/storage/restore"
+	"quoin.dev/storage/snap"
+	"quoin.dev/storage/wal"
 )
 
 var _ = Describe("quoinutl recover", func() {
@@ -66,6 +71,50 @@ var _ = Describe("quoinutl recover", func() {
 		recoverFrom(learner)
 		Expect(learner.Start()).To(Succeed())
 		expectMembers(ctx, c, learner)
-		Expect(connect(c, learner).Put(ctx, "a", "2")).To(HaveField("Header.Revision", put.Header.Revision+1))
+		Expect(connect(c, learner).Put(ctx, "a", "2")).To(HaveField("Header.Revision", put.Header.Revision+restore.DefaultBump+1))
 	})
+
+	DescribeTable("leaves the old member or the recovered one if it is interrupted", func(committed, repeated bool) {
+		ctx := within(2 * time.Minute)
+		c := start(cluster.Options{Members: 2})
+		survivor, other := c.Members[0], c.Members[1]
+		put, err := connect(c, survivor).Put(ctx, "a", "1")
+		Expect(err).NotTo(HaveOccurred())
+		Expect(survivor.Kill()).To(Succeed())
+		Expect(other.Kill()).To(Succeed())
+		recoverFrom(survivor)
+		rewindRecovery(survivor.Dir, committed)
+		if repeated {
+			recoverFrom(survivor)
+		}
+		members, revision := []*cluster.Member{survivor}, put.Header.Revision+restore.DefaultBump
+		if !committed && !repeated {
+			members, revision = c.Members, put.Header.Revision
+			Expect(other.Launch()).To(Succeed())
+		}
+		Expect(survivor.Start()).To(Succeed())
+		expectMembers(ctx, c, members...)
+		Expect(connect(c, survivor).Get(ctx, "a")).To(And(HaveField("Kvs", HaveLen(1)), HaveField("Header.Revision", revision)))
+	},
+		Entry("before the WAL restarts", false, false),
+		Entry("before the WAL restarts, and repeated", false, true),
+		Entry("before the database is in place", true, false),
+		Entry("before the database is in place, and repeated", true, true),
+	)
 })
+
+// rewindRecovery uses the copy to return to the moment before the new database is moved into place. Unless the recovery is committed,
+// it also puts the old WAL back.
+func rewindRecovery(dir string, committed bool) {
+	GinkgoHelper()
+	copies, _ := filepath.Glob(filepath.Join(dir, layout.CopyPrefix+"*"))
+	Expect(copies).To(HaveLen(1))
+	marks, err := wal.Marks(layout.WALDir(dir), wal.Options{})
+	Expect(err).NotTo(HaveOccurred())
+	Expect(os.Rename(layout.DBPath(dir), snap.ReceivedPath(layout.SnapDir(dir), marks[0].Index))).To(Succeed())
+	Expect(os.Rename(layout.DBPath(copies[0]), layout.DBPath(dir))).To(Succeed())
+	if !committed {
+		Expect(os.RemoveAll(layout.WALDir(dir))).To(Succeed())
+		Expect(os.Rename(layout.WALDir(copies[0]), layout.WALDir(dir))).To(Succeed())
+	}
+}

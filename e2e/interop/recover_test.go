@@ -24,10 +24,23 @@ func TestRecoveredDirectoryOfEtcd(t *testing.T) {
 			survivor := c.Members[0]
 			w := newWriter(seed(t))
 			w.write(t, survivor, 150)
-			lab.Succeeding(t, func() (*pb.RangeResponse, error) {
-				return pb.NewKVClient(survivor.Conn(t)).Range(deadline(t), everything(0))
-			})
-			before := readState(t, survivor, w.compacted)
+			read := func() *pb.RangeResponse {
+				return lab.Succeeding(t, func() (*pb.RangeResponse, error) {
+					return pb.NewKVClient(survivor.Conn(t)).Range(deadline(t), everything(0))
+				})
+			}
+			before := read()
+			expectBumped := func() {
+				t.Helper()
+				got := read()
+				if got.Header.Revision != before.Header.Revision+1_000_000_000 || fmt.Sprint(got.Kvs) != fmt.Sprint(before.Kvs) {
+					t.Errorf("%s has %d keys at revision %d, after %d at %d", survivor.Kind, got.Count, got.Header.Revision, before.Count, before.Header.Revision)
+				}
+				_, err := pb.NewKVClient(survivor.Conn(t)).Range(deadline(t), everything(before.Header.Revision+1))
+				if !strings.Contains(fmt.Sprint(err), "compacted") {
+					t.Errorf("reading a lost revision on %s returned %v", survivor.Kind, err)
+				}
+			}
 			for _, m := range c.Members {
 				m.Kill(t)
 			}
@@ -35,11 +48,11 @@ func TestRecoveredDirectoryOfEtcd(t *testing.T) {
 				t.Fatalf("got %+v", out)
 			}
 			survivor.Start(t, first)
-			expectState(t, survivor, before)
+			expectBumped()
 			lab.AddMember(t, survivor, lab.Absent("http://127.0.0.1:1"), true)
 			survivor.Kill(t)
 			survivor.Start(t, subject)
-			expectState(t, survivor, before)
+			expectBumped()
 			if list := lab.MembersOf(t, survivor); len(list) != 2 || list[0].IsLearner == list[1].IsLearner {
 				t.Errorf("want the survivor and the learner, got %v", list)
 			}

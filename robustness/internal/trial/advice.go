@@ -112,14 +112,18 @@ func (t *trial) recover(ctx context.Context, candidates ...*launch.Member) error
 	if err != nil {
 		return err
 	}
-	var report struct{ Survivors []struct{ Name string } } // the best one is first
+	var report struct {
+		Survivors               []struct{ Name string } // the best one is first
+		Revision, StartRevision int64
+	}
 	if err := json.Unmarshal([]byte(stdout), &report); err != nil {
 		return err
 	}
 	name := report.Survivors[0].Name
 	return t.continueWith(ctx, t.named(name), func(s *session, r *pb.RangeResponse) error {
-		t.remedy = fmt.Sprintf("recovered %s at revision %d of %d", name, r.Header.Revision, t.written.revision)
-		return t.written.expectKeys(s, r, r.Header.Revision)
+		kept := r.Header.Revision - (report.StartRevision - report.Revision)
+		t.remedy = fmt.Sprintf("recovered %s at revision %d of %d", name, kept, t.written.revision)
+		return t.written.expectKeys(s, r, kept)
 	})
 }
 

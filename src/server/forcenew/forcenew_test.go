@@ -10,6 +10,7 @@ import (
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/membership"
+	"quoin.dev/storage/layout"
 	"quoin.dev/storage/wal"
 )
 
@@ -39,7 +40,30 @@ func TestUncommittedRemovalsAreCommitted(t *testing.T) {
 	w.Expect(NewPlan(s)).To(HaveField("Needless", true))
 }
 
-func TestMarkerCountsOnlyForItsOwnEntries(t *testing.T) {
+func TestMarkerCountsOnlyUntilTheFirstElection(t *testing.T) {
+	state := func(term, commit uint64) *raftpb.HardState { return &raftpb.HardState{Term: &term, Commit: &commit} }
+	recovered := &wal.Contents{HardState: state(3, 6)}
+	for name, c := range map[string]struct {
+		log  *wal.Contents
+		want bool
+	}{
+		"the log starts at the snapshot":      {recovered, true},
+		"the recovery was interrupted":        {survivor(t).Log, false},
+		"the member has elected itself since": {&wal.Contents{HardState: state(4, 6), Entries: []*raftpb.Entry{{Index: new(uint64(7))}}}, false},
+		"it has taken a later snapshot":       {&wal.Contents{HardState: state(4, 9)}, false},
+		"the log was lost":                    {new(wal.Contents), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, files := NewWithT(t), vfs.NewMem()
+			w.Expect(files.MkdirAll("/member", 0o700)).To(Succeed())
+			w.Expect(Mark(files, "/member", wal.Mark{Index: 6, Term: 3})).To(Succeed())
+			w.Expect(Marked(files, "/member", c.log)).To(Equal(c.want))
+			w.Expect(Marked(files, "/member", recovered)).To(Equal(c.want), "a stale marker is deleted")
+		})
+	}
+}
+
+func TestMarkerOfAnEarlierReleaseCountsOnlyForItsOwnEntries(t *testing.T) {
 	s := survivor(t)
 	p, err := NewPlan(s)
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
@@ -59,7 +83,7 @@ func TestMarkerCountsOnlyForItsOwnEntries(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w, files := NewWithT(t), vfs.NewMem()
 			w.Expect(files.MkdirAll("/member", 0o700)).To(Succeed())
-			w.Expect(p.Mark(files, "/member")).To(Succeed())
+			w.Expect(layout.Recovered.Write(files, "/member", []byte(`{"first":4,"last":5,"term":2}`))).To(Succeed())
 			w.Expect(Marked(files, "/member", &wal.Contents{Entries: c.entries})).To(Equal(c.want))
 			w.Expect(Marked(files, "/member", p.Log)).To(Equal(c.want), "a stale marker is deleted")
 		})

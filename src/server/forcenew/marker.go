@@ -13,27 +13,28 @@ import (
 	"quoin.dev/storage/wal"
 )
 
-// A plan that is written offline leaves a marker in the member's directory. The start that finds it completes a write that was torn,
-// and ignores the old members until the changes are applied, as a start with --force-new-cluster does.
+// An offline recovery leaves a marker in the member's directory. The start that finds it forgets what the member knew about its old
+// peers, as a start with --force-new-cluster does.
 //
-// The marker names the planned entries, and counts only while the log ends in them. A member's first election appends an entry. So a
-// marker cannot force a second cluster, even if etcd, which does not delete it, has run on the directory in between.
+// The marker counts only while the log ends where the recovery has left it. A member's first election appends an entry. So a marker
+// cannot force a second cluster, even if etcd, which does not delete it, has run on the directory in between.
 type marker struct {
-	First uint64 `json:"first"` // Last+1 if the plan only raises the commit index
+	// First is 0 if Last is a snapshot. Releases up to 0.6.0 appended the entries from First to Last instead.
+	First uint64 `json:"first"`
 	Last  uint64 `json:"last"`
 	Term  uint64 `json:"term"`
 }
 
-// Mark records the plan in a member directory. Call it before Write.
-func (p *Plan) Mark(fsys vfs.FS, memberDir string) error {
-	data, err := json.Marshal(p.marker)
+// Mark records in a member directory that its log is about to restart from a recovered snapshot.
+func Mark(fsys vfs.FS, memberDir string, snapshot wal.Mark) error {
+	data, err := json.Marshal(marker{Last: snapshot.Index, Term: snapshot.Term})
 	if err != nil {
 		return err
 	}
 	return layout.Recovered.Write(fsys, memberDir, append(data, '\n'))
 }
 
-// Marked reports whether a log ends in the entries of a plan that was marked. It deletes a marker that no longer applies.
+// Marked reports whether a log ends where a recovery has left it. It deletes a marker that no longer applies.
 func Marked(fsys vfs.FS, memberDir string, log *wal.Contents) (bool, error) {
 	data, err := layout.Recovered.Read(fsys, memberDir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -42,17 +43,21 @@ func Marked(fsys vfs.FS, memberDir string, log *wal.Contents) (bool, error) {
 		return false, err
 	}
 	var m marker
-	if json.Unmarshal(data, &m) == nil && m.covers(lastEntry(log)) {
+	if json.Unmarshal(data, &m) == nil && m.covers(log) {
 		return true, nil
 	}
 	return false, layout.Recovered.Remove(fsys, memberDir)
 }
 
-func (m marker) covers(e *raftpb.Entry) bool {
-	if e == nil || e.GetTerm() != m.Term {
+func (m marker) covers(log *wal.Contents) bool {
+	if len(log.Entries) == 0 {
+		return m.First == 0 && m.Last > 0 && log.HardState.GetCommit() == m.Last && log.HardState.GetTerm() == m.Term
+	}
+	e := log.Entries[len(log.Entries)-1]
+	if m.First == 0 || e.GetTerm() != m.Term {
 		return false
 	}
-	if m.First > m.Last {
+	if m.First > m.Last { // only the commit index was raised
 		return e.GetIndex() == m.Last
 	}
 	return m.First <= e.GetIndex() && e.GetIndex() <= m.Last && e.GetType() == raftpb.EntryConfChange

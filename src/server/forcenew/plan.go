@@ -1,5 +1,5 @@
-// Package forcenew rewrites the end of one member's raft log so that it continues alone after a permanent loss of quorum. It is
-// shared by --force-new-cluster and `quoinutl recover`, and is not meant for other programs.
+// Package forcenew rewrites the end of one member's raft log so that it continues alone after a permanent loss of quorum.
+// --force-new-cluster writes the result to the WAL, and `quoinutl recover` applies it to a copy of the database.
 //
 // It appends membership changes that remove all other members, and marks the whole log as committed. They are applied like any other
 // entries, so the database, raft's configuration and later snapshots stay consistent, and etcd can start from the result.
@@ -51,8 +51,7 @@ type Plan struct {
 	// Log is the survivor's log after Write.
 	Log *wal.Contents
 
-	unchanged int    // number of entries in Log that are on disk already
-	marker    marker // of the entries that are appended
+	unchanged int // number of entries in Log that are on disk already
 }
 
 // NewPlan plans a new cluster. It changes nothing, and fails if the survivor was removed from its cluster.
@@ -84,7 +83,6 @@ func NewPlan(s Survivor) (*Plan, error) {
 	p.Members, p.Needless = members.Members(), len(changes) == 0 && !pending
 
 	last, term := s.From.Index+uint64(len(entries)), max(1, s.Log.HardState.GetTerm(), s.From.Term)
-	p.marker.First = last + 1
 	for _, change := range changes {
 		data, err := proto.Marshal(change)
 		if err != nil {
@@ -95,7 +93,6 @@ func NewPlan(s Survivor) (*Plan, error) {
 	}
 	state := &raftpb.HardState{Term: new(term), Vote: new(s.Log.HardState.GetVote()), Commit: new(last)}
 	p.Log = &wal.Contents{Metadata: s.Log.Metadata, HardState: state, Entries: entries}
-	p.marker.Last, p.marker.Term = last, lastEntry(p.Log).GetTerm()
 	return p, nil
 }
 
@@ -135,14 +132,6 @@ func (p *Plan) Write(log *wal.WAL) error {
 		return err
 	}
 	return log.Sync()
-}
-
-// lastEntry returns nil if the log has no entry after its snapshot.
-func lastEntry(log *wal.Contents) *raftpb.Entry {
-	if len(log.Entries) == 0 {
-		return nil
-	}
-	return log.Entries[len(log.Entries)-1]
 }
 
 // discard drops the rows of a scratch membership.

@@ -21,7 +21,7 @@ const (
 	Forced Marker = "forced"
 	// LeftQuorum holds the time, in RFC 3339, at which a supervised member stopped as part of a quorum, until it has joined again.
 	LeftQuorum Marker = "left-quorum"
-	// Recovered names the entries that `quoinutl recover` has appended, in JSON.
+	// Recovered names the position at which `quoinutl recover` has left the log, in JSON.
 	Recovered Marker = "recovered"
 	// Forget makes the next start discard the WAL and the database. It holds a line with a CRC-32, and the member's identity in JSON.
 	Forget Marker = "forget"

@@ -54,7 +54,6 @@ func (m *Member) clearAlarms(v schema.Reader, b *backend.Backend) error {
 	return err
 }
 
-// bump advances the revision by writing an empty row, which changes no key. It marks the new revision as compacted.
 func (m *Member) bump(b *backend.Backend, latest int64) error {
 	next, err := m.bumpedRevision(latest)
 	if err != nil {
@@ -62,9 +61,8 @@ func (m *Member) bump(b *backend.Backend, latest int64) error {
 	}
 	m.Logger.Info("bumping latest revision", zap.Int64("latest-revision", latest), zap.Uint64("bump-amount", m.BumpRevision),
 		zap.Int64("new-latest-revision", next))
-	b.PutRevision(backend.Revision{Main: next}, false, []byte{})
 	m.Logger.Info("marking revision compacted", zap.Int64("revision", next))
-	schema.PutScheduledCompaction(b, next)
+	Bump(b, next)
 	return nil
 }
 

@@ -110,7 +110,7 @@ func (w *WAL) cutFull() error {
 		w.retryAt = w.offset + w.options.SegmentBytes/cutRetries
 		return nil
 	}
-	if err := w.cut(next); err != nil {
+	if err := w.cut(next, w.head); err != nil {
 		return err
 	}
 	w.spare.begin()
@@ -119,7 +119,7 @@ func (w *WAL) cutFull() error {
 
 // cut truncates the newest segment to its used length and starts the next one. The new segment is renamed into place only once
 // its header records are durable, so a crash at any point leaves the log's contents unchanged.
-func (w *WAL) cut(next spareFile) error {
+func (w *WAL) cut(next spareFile, head func(*encoder)) error {
 	if next.err != nil {
 		return next.err
 	}
@@ -132,7 +132,7 @@ func (w *WAL) cut(next spareFile) error {
 		return errors.Join(err, f.Close())
 	}
 	enc := encoder{crc: w.enc.crc}
-	w.head(&enc)
+	head(&enc)
 	if err := w.installSegment(f, next.name, enc.buf); err != nil {
 		return errors.Join(err, f.Close())
 	}

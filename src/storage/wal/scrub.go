@@ -104,7 +104,7 @@ func (w *WAL) Cut() (first uint64, err error) {
 	if next.noSpace {
 		return 0, fmt.Errorf("%w: %w", ErrNoSpace, next.err)
 	}
-	if err := w.cut(next); err != nil {
+	if err := w.cut(next, w.head); err != nil {
 		return 0, w.fail(err)
 	}
 	w.noteSynced()

@@ -32,7 +32,8 @@ func (a *app) recoverCommand() *cobra.Command {
 		Short: "Recover from a lost quorum: make a stopped survivor a cluster of one",
 		Long: "Recover from a permanently lost quorum. Keep a copy of a stopped survivor's data, remove all other members\n" +
 			"from its cluster, and print the next steps. The member then starts with its usual settings, as quoin or\n" +
-			"as etcd; there is no flag to set or remove. Writes that only the lost members had are lost.\n\n" +
+			"as etcd; there is no flag to set or remove. Writes that only the lost members had are lost.\n" +
+			"So the revision is raised and earlier revisions are marked compacted, and watchers re-list.\n\n" +
 			"If several members survive, stop them all and recover only the one with the most data. Repeat --data-dir\n" +
 			"for those on this machine. For the others, pass the positions that --dry-run prints there to --compare.\n\n" +
 			"On a terminal, the command asks before it changes anything. It can be repeated after an interruption.\n" +

@@ -184,17 +184,8 @@ func TestRecoverKeepsACopyAndActsOnce(t *testing.T) {
 	if filesIn(t, report.Copy) != original || filesIn(t, "a") != other {
 		t.Error("the copy differs from the original, or the other survivor was changed")
 	}
-	log, err := wal.Read("b/member/wal", wal.Mark{}, wal.Options{})
-	must(t, err)
-	var removed []uint64
-	for _, e := range log.Entries[3:] {
-		if change := new(raftpb.ConfChange); e.GetType() == raftpb.EntryConfChange {
-			must(t, proto.Unmarshal(e.GetData(), change))
-			removed = append(removed, change.GetNodeId())
-		}
-	}
-	if !slices.Equal(removed, []uint64{1, 3}) || len(log.Entries) != 8 || log.HardState.GetCommit() != 8 {
-		t.Errorf("the log has %d entries, is committed up to %d, and removes %v", len(log.Entries), log.HardState.GetCommit(), removed)
+	if start, voters := recoveredAt(t, "b"); start != 9 || !slices.Equal(voters, []uint64{2}) {
+		t.Errorf("the log starts at %d, with the voters %v", start, voters)
 	}
 	must(t, filepath.Walk("b", func(path string, info fs.FileInfo, _ error) error {
 		if uid, _, _ := vfs.Owner(info); canChown && uid != owner || strings.HasSuffix(path, ".partial") {
@@ -254,10 +245,64 @@ func TestRecoverFromACopyOfARunningMember(t *testing.T) {
 		if got := recoverWith("--no-copy --data-dir " + dir); got.exit != 0 {
 			t.Fatalf("%s: got %+v", dir, got)
 		}
-		after, err := wal.Read(walDir, from, wal.Options{})
-		must(t, err)
-		if commit := after.HardState.GetCommit(); commit != uint64(last+2) {
-			t.Errorf("%s: the log is committed up to %d", dir, commit)
+		if start, _ := recoveredAt(t, dir); start != uint64(last+3) { // after two removals
+			t.Errorf("%s: the log starts at %d", dir, start)
 		}
 	}
+}
+
+func TestRecoverRaisesTheRevisionAfterTheWholeLog(t *testing.T) {
+	t.Chdir(t.TempDir())
+	put, err := (&pb.InternalRaftRequest{Header: &pb.RequestHeader{ID: 1}, Put: &pb.PutRequest{Key: []byte("k")}}).MarshalVT()
+	must(t, err)
+	stopped{id: 1, terms: []uint64{2, 2, 2}, committed: 1, payload: string(put)}.create(t, "a")
+	got := recoverWith("--data-dir a -w json")
+	if !strings.Contains(got.stdout, `"revision":4,"startRevision":1000000004`) {
+		t.Fatalf("got %+v", got)
+	}
+	recoveredAt(t, "a")
+	got = runAs("quoinutl", "snapshot", "status", storefile.InDataDir("a"), "-w", "json")
+	if !strings.Contains(got.stdout, `"revision":1000000004,`) {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestRecoverKeepsALinkedDatabaseOnItsDisk(t *testing.T) {
+	t.Chdir(t.TempDir())
+	stopped{id: 1, terms: []uint64{2, 2}}.create(t, "a")
+	link, target := storefile.InDataDir("a"), filepath.Join(t.TempDir(), "db")
+	must(t, os.Rename(link, target))
+	if err := os.Symlink(target, link); err != nil {
+		t.Skip(err)
+	}
+	if got := recoverWith("--data-dir a"); got.exit != 0 {
+		t.Fatalf("got %+v", got)
+	}
+	recoveredAt(t, "a")
+	if now, err := os.Readlink(link); now != target {
+		t.Errorf("the link leads to %q: %v", now, err)
+	}
+}
+
+// recoveredAt returns the snapshot at which a directory's log starts. It expects no other entry or snapshot, and a database at that index.
+func recoveredAt(t *testing.T, dir string) (index uint64, voters []uint64) {
+	t.Helper()
+	var marks []wal.Mark
+	_, err := wal.Records(filepath.Join(dir, "member", "wal"), wal.Options{}, func(r wal.Record) error {
+		if r.Entry != nil {
+			return fmt.Errorf("entry %d is left", r.Entry.GetIndex())
+		}
+		if r.Mark != nil {
+			marks = append(marks, *r.Mark)
+		}
+		return nil
+	})
+	must(t, err)
+	db, err := backend.Open(backend.Options{Path: storefile.InDataDir(dir), ReadOnly: true})
+	must(t, err)
+	defer db.Close()
+	if applied, _ := db.Applied(); len(marks) != 1 || marks[0].Index != applied {
+		t.Fatalf("the database is at %d, and the WAL has the snapshots %v", applied, marks)
+	}
+	return marks[0].Index, marks[0].ConfState.GetVoters()
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"quoin.dev/storage/restore"
 	"quoin.dev/utl/internal/salvage"
 )
 
@@ -37,7 +38,7 @@ func (a *app) salvageCommand() *cobra.Command {
 	fs.StringVar(&o.OutputWALDir, "output-wal-dir", "", "WAL directory to create (default: member/wal in --output-dir)")
 	fs.BoolVar(&o.DryRun, "dry-run", false, "only print the report; temporary files go to --output-dir, or else to the system's temporary directory")
 	fs.BoolVar(&o.DisableAuth, "disable-auth", false, "disable authentication if its data is lost, instead of failing or enabling it")
-	fs.Int64Var(&o.BumpRevision, "bump-revision", salvage.DefaultBump, "if anything is lost, increase the revision by this amount")
+	fs.Int64Var(&o.BumpRevision, "bump-revision", restore.DefaultBump, "if anything is lost, increase the revision by this amount")
 	markRequired(cmd, "data-dir")
 	return cmd
 }

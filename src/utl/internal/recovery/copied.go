@@ -7,9 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"quoin.dev/pkg/vfs"
-	"quoin.dev/storage/snap"
 	"quoin.dev/storage/wal"
-	"quoin.dev/utl/storefile"
 )
 
 // In a copy of a running member, wal.SyncedFile and the database may be ahead of the WAL. As with --force-new-cluster, the survivor
@@ -63,26 +61,4 @@ func (s *survivor) dropBound(files vfs.FS) error {
 		return err
 	}
 	return files.SyncDir(s.dir.walPath())
-}
-
-// skipToDatabase writes what preferDatabase has decided.
-func (s *survivor) skipToDatabase(files vfs.FS, log *wal.WAL) error {
-	if s.end == s.onDisk.end {
-		return nil
-	}
-	snaps, err := snap.Open(filepath.Dir(storefile.InDataDir(s.dir.Data)), snap.Options{FS: files})
-	if err != nil {
-		return err
-	}
-	meta := &raftpb.SnapshotMetadata{Index: new(s.from.Index), Term: new(s.from.Term), ConfState: s.from.ConfState}
-	if err := snaps.Save(&raftpb.Snapshot{Data: s.members.EncodeV2Store(), Metadata: meta}); err != nil {
-		return err
-	}
-	if err := log.AppendSnapshot(s.from); err != nil {
-		return err
-	}
-	if err := log.Append(s.log.HardState, nil); err != nil {
-		return err
-	}
-	return log.Sync()
 }

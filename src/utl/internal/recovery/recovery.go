@@ -1,7 +1,7 @@
 // Package recovery turns the survivor of a lost quorum that has the most data into a cluster of its own, offline.
 //
-// Prepare reads the survivors and chooses one (survivor.go, choose.go). Run copies its files (copy.go) and rewrites the end of its
-// WAL as package forcenew describes. The database is never written, so the directory stays usable by the release that wrote it.
+// Prepare reads the survivors and chooses one (survivor.go, choose.go). Run copies its files (copy.go), builds a database that has
+// applied the plan of package forcenew (database.go), and installs that like a snapshot from a leader (install.go).
 package recovery
 
 import (
@@ -13,7 +13,6 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/storage/layout"
-	"quoin.dev/storage/wal"
 )
 
 // Dir names the files of a stopped member.
@@ -81,7 +80,10 @@ func Prepare(o Options) (_ *Recovery, err error) {
 		return nil, err
 	}
 	r.Report.paused = o.Pause
-	if r.chosen != nil && !r.Report.Needless && !o.NoCopy {
+	if r.chosen == nil || r.Report.Needless {
+		return r, nil
+	}
+	if err = r.chosen.checkV2(); err == nil && !o.NoCopy {
 		err = r.planCopy()
 	}
 	return r, err
@@ -106,7 +108,7 @@ func (r *Recovery) Refusal() error {
 
 var errInterrupted = errors.New("interrupted: nothing was changed")
 
-// Run carries out the plan. Canceling ctx stops only the copy: what follows is brief. After an error or a crash, it can be repeated.
+// Run carries out the plan. An error, a crash or the end of ctx leaves the old member or the recovered one, so it can be repeated.
 func (r *Recovery) Run(ctx context.Context) error {
 	if err := r.Refusal(); err != nil || r.Report.Needless {
 		return err
@@ -116,39 +118,11 @@ func (r *Recovery) Run(ctx context.Context) error {
 			return err
 		}
 	}
-	if ctx.Err() != nil {
-		return errInterrupted
+	err := r.replace(ctx)
+	if err != nil && !errors.Is(err, errInterrupted) {
+		return fmt.Errorf("write the recovered data: %w; fix the cause and repeat this command before you start the member. "+
+			"It needs free space for a second database", err)
 	}
-	if err := r.chosen.force(r.options.Logger); err != nil {
-		return fmt.Errorf("rewrite the WAL: %w; fix the cause and repeat this command before you start the member", err)
-	}
-	r.Report.Recovered = true
-	return nil
-}
-
-// force writes the plan to the survivor's files.
-func (s *survivor) force(logger *zap.Logger) (err error) {
-	files := ownedLike(s.dir.member())
-	if s.copied {
-		logger = zap.NewNop() // the WAL would warn about the hidden file
-	}
-	log, contents, err := wal.Open(s.dir.walPath(), s.onDisk.from, wal.Options{FS: s.walFS(files), Logger: logger})
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, log.Close()) }()
-	// The lock on the database keeps members out, but not a second recovery.
-	if endOf(s.onDisk.from, contents) != s.onDisk.end || contents.HardState.GetCommit() != s.onDisk.commit {
-		return errors.New("another process has changed it")
-	}
-	if err := s.skipToDatabase(files, log); err != nil {
-		return err
-	}
-	if err := s.plan.Mark(files, s.dir.member()); err != nil {
-		return err
-	}
-	if err := s.plan.Write(log); err != nil {
-		return err
-	}
-	return s.dropBound(files)
+	r.Report.Recovered = err == nil
+	return err
 }

@@ -25,8 +25,11 @@ type Report struct {
 	Needless  bool   `json:"alreadyAlone"`
 	Copy      string `json:"copy,omitempty"`
 	CopyBytes int64  `json:"copyBytes,omitempty"`
-	// Recovered means that this run has rewritten the WAL.
+	// Recovered means that this run has replaced the member's files.
 	Recovered bool `json:"recovered"`
+	// Revision is that of the last write that it has kept, and StartRevision the one from which the member continues.
+	Revision      int64 `json:"revision,omitempty"`
+	StartRevision int64 `json:"startRevision,omitempty"`
 
 	paused bool // the members run with --initial-cluster-state=auto
 }
@@ -111,7 +114,8 @@ func (r *Report) WritePlan(w io.Writer) {
 	if len(r.Removes) > 0 {
 		fmt.Fprintf(w, "  - Remove %s from the cluster.\n", names(r.Removes))
 	}
-	fmt.Fprintf(w, "  - Make %s the only voting member. It keeps its data, its ID and the cluster ID.\n", best.Name)
+	fmt.Fprintf(w, "  - Make %s the only voting member. It keeps its keys, its ID and the cluster ID.\n", best.Name)
+	fmt.Fprintln(w, "  - Raise the revision and compact the history, so that watchers re-list and no revision is used twice.")
 	r.writeWarnings(w)
 }
 
@@ -186,19 +190,18 @@ func (r *Report) WriteNextSteps(w io.Writer) {
 	}
 	fmt.Fprintf(w, "\nNext steps:\n  1. Start %s with its usual settings and no extra flag. Its data is in %s. For the quoin service:\n"+
 		"       systemctl start quoin\n", best.Name, dirs)
-	fmt.Fprintln(w, "  2. "+restartClients)
 	ctl := "quoinctl"
 	if len(best.clientURLs) > 0 { // a flag would conflict with an exported variable
 		ctl = "ETCDCTL_ENDPOINTS=" + shellList(best.clientURLs) + " " + ctl
 	}
-	fmt.Fprintf(w, "  3. %s Use the new addresses below too.\n", best.checkAddress())
-	fmt.Fprintln(w, "  4. Add members one at a time, each with an empty data directory. Until then, the cluster tolerates no failure.\n"+
+	fmt.Fprintf(w, "  2. %s Use the new addresses below too.\n", best.checkAddress())
+	fmt.Fprintln(w, "  3. Add members one at a time, each with an empty data directory. Until then, the cluster tolerates no failure.\n"+
 		"     With TLS or authentication, first export ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY or ETCDCTL_USER as usual:")
 	for _, args := range r.replacements() {
 		fmt.Fprintf(w, "       %s member replace %s\n", ctl, args)
 	}
 	if r.Recovered && r.Copy != "" {
-		fmt.Fprintf(w, "  5. Take a snapshot, and then delete the copy: %s\n", r.Copy)
+		fmt.Fprintf(w, "  4. Take a snapshot, and then delete the copy: %s\n", r.Copy)
 	}
 }
 
@@ -235,16 +238,14 @@ func (r *Report) ambiguous(url string) bool { return slices.Contains(r.Survivors
 
 func shellList(urls []string) string { return human.ShellWord(strings.Join(urls, ",")) }
 
-const restartClients = "Restart all clients that watch or cache, such as Kubernetes API servers. The revisions of lost writes are used again."
-
 func (r *Report) writeStepsAfterPause(w io.Writer) {
 	fmt.Fprintf(w, "\n%s resumes now, and the other members join it by themselves.\n", r.Survivors[0].Name)
 	if !r.Recovered {
 		return
 	}
-	fmt.Fprintln(w, "\nNext steps:\n  1. "+restartClients+"\n  2. "+r.Survivors[0].checkAddress())
+	fmt.Fprintln(w, "\nNext steps:\n  1. "+r.Survivors[0].checkAddress())
 	if r.Copy != "" {
-		fmt.Fprintf(w, "  3. Take a snapshot. The copy in %s stays until you delete it.\n", r.Copy)
+		fmt.Fprintf(w, "  2. Take a snapshot. The copy in %s stays until you delete it.\n", r.Copy)
 	}
 }
 

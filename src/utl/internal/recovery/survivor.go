@@ -48,6 +48,8 @@ type survivor struct {
 	}
 
 	// From the database.
+	dbPath   string // differs from the usual one while a received snapshot is not in place
+	sealed   bool   // quoin has written it last
 	applied  backend.Applied
 	revision int64
 	members  *membership.Cluster
@@ -181,6 +183,7 @@ func endOf(from wal.Mark, log *wal.Contents) Position {
 
 // readDatabase verifies and reads the database with which the member would start. A cluster of one has no peer to repair it from.
 func (s *survivor) readDatabase(path string, o Options) error {
+	s.dbPath = path
 	o.Logger.Info("verifying " + path)
 	if info, err := os.Stat(path); err == nil && info.Size() == 0 {
 		return s.damaged(errors.New("the database is empty"))
@@ -217,6 +220,7 @@ func (s *survivor) readRows(v *backend.View, newest backend.Revision, _ []byte) 
 	if err != nil {
 		return err
 	}
+	s.sealed = v.Sealed()
 	s.revision = max(newest.Main, compaction.Scheduled, compaction.Finished) // a compaction may have deleted the newest row
 	alarms, err := schema.Alarms(v)
 	s.corrupt = slices.ContainsFunc(alarms, func(a *pb.AlarmMember) bool { return a.MemberID == s.id && a.Alarm == pb.AlarmType_CORRUPT })

@@ -9,6 +9,7 @@ import (
 	"quoin.dev/server/lease"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/utl/internal/offline"
 )
 
 // doubts tracks which keys of a machine may differ from the original, while it applies entries to a state with losses.
@@ -16,7 +17,7 @@ import (
 // A request is sure if its outcome cannot depend on anything in doubt. The keys that it changes are then right, whatever they were
 // before. Every key that any other request may change is in doubt.
 type doubts struct {
-	*machine
+	*offline.Machine
 	keys map[string]Reason
 	// Any key whose last write is at or before horizon is in doubt, for horizonReason.
 	horizon       int64
@@ -66,8 +67,8 @@ func (d *doubts) seen(s *state, r row) {
 func (d *doubts) skip() {
 	d.horizon, d.leases, d.outcomes = d.KV.Revision(), true, true
 	d.diverge()
-	if d.replaced == nil {
-		d.replaced = map[lease.ID]bool{}
+	if d.Replaced == nil {
+		d.Replaced = map[lease.ID]bool{}
 	}
 }
 
@@ -114,7 +115,7 @@ func (d *doubts) isSure(txn *mvcc.Txn, op *pb.RequestOp) bool {
 
 // leaseIsSure reports whether the use of a lease was accepted exactly if it is now. Permissions depend on the lease's keys.
 func (d *doubts) leaseIsSure(id int64) bool {
-	return !d.leases && !d.replaced[lease.ID(id)] && !(d.inexact && d.Auth.View().Enabled())
+	return !d.leases && !d.Replaced[lease.ID(id)] && !(d.inexact && d.Auth.View().Enabled())
 }
 
 // isCertain reports whether the keys of a range equal the original's, including their revisions and versions.
@@ -131,7 +132,7 @@ func (d *doubts) doubtAll(txn *mvcc.Txn, op *pb.RequestOp) {
 	if put := op.GetRequestPut(); put != nil {
 		d.doubt(put.Key)
 		if d.leases {
-			d.replaceLease(lease.ID(put.Lease))
+			d.ReplaceLease(lease.ID(put.Lease))
 		}
 	}
 	if del := op.GetRequestDeleteRange(); del != nil {
@@ -159,7 +160,7 @@ func (d *doubts) Publish(changes []mvcc.Change) {
 
 // list returns the keys that are in doubt, in byte order.
 func (d *doubts) list() (keys []Key) {
-	for id := range d.replaced {
+	for id := range d.Replaced {
 		for _, key := range d.Leases.Keys(id) {
 			d.keys[string(key)] = cmp.Or(d.keys[string(key)], Expiring)
 		}

@@ -16,10 +16,12 @@ import (
 	"quoin.dev/pkg/vfs"
 	"quoin.dev/server/auth"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/restore"
 	"quoin.dev/storage/roster"
 	"quoin.dev/storage/schema"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/wal"
+	"quoin.dev/utl/internal/offline"
 	"quoin.dev/utl/storefile"
 )
 
@@ -51,18 +53,16 @@ func (j *job) finishDatabase(s *state, d *doubts) (*identity, error) {
 		return nil, err
 	}
 	for _, a := range d.Alarms.List(pb.AlarmType_NONE) {
-		schema.DeleteAlarm(d.b, a)
+		schema.DeleteAlarm(d.DB, a)
 		addf(&r.Notes, "The %v alarm of member %x was cleared. The member raises it again if its cause remains.", a.GetAlarm(), a.GetMemberID())
 	}
 	r.Keys, r.KeyCount, r.Revision = d.list(), d.KV.Keys(), d.KV.Revision()
 	r.Lossless = len(r.LostRevisions)+len(r.LostEntries)+len(r.Losses)+len(r.Keys) == 0
 	if r.StartRevision = r.Revision; !r.Lossless {
-		// As in a restore, an empty row advances the revision.
 		r.StartRevision = max(r.Revision, s.highestSeen()) + j.BumpRevision
-		d.b.PutRevision(backend.Revision{Main: r.StartRevision}, false, []byte{})
-		schema.PutScheduledCompaction(d.b, r.StartRevision)
+		restore.Bump(d.DB, r.StartRevision)
 	}
-	d.b.CommitNewLog(backend.Applied{Index: id.index, Term: id.term, ConfState: id.confState()})
+	d.DB.CommitNewLog(backend.Applied{Index: id.index, Term: id.term, ConfState: id.confState()})
 	return id, nil
 }
 
@@ -107,13 +107,13 @@ func (j *job) reportLosses(s *state, d *doubts) {
 		addf(&r.Losses, "The lost entries may also have changed leases, users, roles and permissions.")
 	}
 	n := 0
-	for id := range d.replaced {
+	for id := range d.Replaced {
 		if d.Leases.Exists(id) {
 			n++
 		}
 	}
 	if n > 0 {
-		addf(&r.Losses, "Leases that keys refer to were missing (%d). They were created again with a TTL of %d seconds.", n, replacementTTLSeconds)
+		addf(&r.Losses, "Leases that keys refer to were missing (%d). They were created again with a TTL of %d seconds.", n, offline.ReplacementTTLSeconds)
 	}
 }
 
@@ -175,11 +175,11 @@ func (j *job) keepOneMember(s *state, d *doubts) (*identity, error) {
 			id.cluster)
 	}
 	for _, m := range others {
-		schema.RemoveMember(d.b, m.ID)
+		schema.RemoveMember(d.DB, m.ID)
 	}
 	id.self.IsLearner = false
-	schema.PutMember(d.b, id.self)
-	v := d.b.View()
+	schema.PutMember(d.DB, id.self)
+	v := d.DB.View()
 	defer v.Close()
 	if id.removed, err = schema.RemovedMembers(v); err == nil && slices.Contains(id.removed, self.ID) {
 		err = fmt.Errorf("member %x was removed from its cluster; use `quoinutl snapshot restore` to create a new one", self.ID)

@@ -26,9 +26,11 @@ import (
 	"quoin.dev/pkg/vfs"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/restore"
 	"quoin.dev/storage/roster"
 	"quoin.dev/storage/schema"
 	"quoin.dev/storage/wal"
+	"quoin.dev/utl/internal/offline"
 )
 
 const (
@@ -79,7 +81,7 @@ type outcome struct {
 	members             int
 }
 
-func observe(t testing.TB, m *machine) outcome {
+func observe(t testing.TB, m *offline.Machine) outcome {
 	o := outcome{
 		keys: map[string]*mvccpb.KeyValue{}, revision: m.KV.Revision(), compacted: m.KV.CompactRevision(),
 		auth: m.Auth.View().Enabled(), users: m.Auth.View().Users(), members: len(m.Members.Members()),
@@ -102,7 +104,7 @@ func observe(t testing.TB, m *machine) outcome {
 
 // A writer is a member without a network.
 type writer struct {
-	*machine
+	*offline.Machine
 	t     testing.TB
 	rand  *rand.Rand
 	wal   *wal.WAL
@@ -114,8 +116,8 @@ func (w *writer) append(e *raftpb.Entry) {
 	e.Index = new(w.index)
 	must(w.t, w.wal.Append(&raftpb.HardState{Term: e.Term, Commit: new(w.index - 1)}, []*raftpb.Entry{e}))
 	must(w.t, w.wal.Sync())
-	must(w.t, w.apply(e, nil))
-	w.b.Commit(backend.Applied{Index: w.index, Term: e.GetTerm()})
+	must(w.t, w.ApplyEntry(e, nil))
+	w.DB.Commit(backend.Applied{Index: w.index, Term: e.GetTerm()})
 }
 
 func (w *writer) propose(r *pb.InternalRaftRequest) {
@@ -203,9 +205,9 @@ func (s story) run(t testing.TB) *original {
 	b, err := backend.Open(backend.Options{Path: filepath.Join(dir, dbFile), NoSync: true, LocateDamage: true, BatchInterval: 1 << 40})
 	must(t, err)
 	w := &writer{t: t, rand: rand.New(rand.NewPCG(s.seed, 0))}
-	w.machine, err = newMachine(b, false)
+	w.Machine, err = offline.New(b, false)
 	must(t, err)
-	defer func() { must(t, w.close()) }()
+	defer func() { must(t, w.Close()) }()
 	metadata, err := (&pb.Metadata{NodeID: new(uint64(selfID)), ClusterID: new(uint64(clusterID))}).MarshalVT()
 	must(t, err)
 	fsys := struct{ vfs.FS }{vfs.NoSync(vfs.OS())} // hidden, or the WAL would not record how far it has synced
@@ -238,7 +240,7 @@ func (s story) run(t testing.TB) *original {
 	for name, data := range readFiles(t, dir, "member/wal") {
 		o.files[name] = data
 	}
-	if o.want = observe(t, w.machine); s.unsealed {
+	if o.want = observe(t, w.Machine); s.unsealed {
 		o.unseal()
 	}
 	return o
@@ -246,8 +248,8 @@ func (s story) run(t testing.TB) *original {
 
 func (w *writer) awaitCompaction(revision int64) {
 	for finished := int64(0); finished != revision; {
-		must(w.t, w.b.FlushLater())
-		v := w.b.View()
+		must(w.t, w.DB.FlushLater())
+		v := w.DB.View()
 		c, err := schema.ReadCompaction(v)
 		v.Close()
 		must(w.t, err)
@@ -257,8 +259,8 @@ func (w *writer) awaitCompaction(revision int64) {
 }
 
 func (w *writer) snapshot() []byte {
-	must(w.t, w.b.Flush())
-	s, err := w.b.Snapshot()
+	must(w.t, w.DB.Flush())
+	s, err := w.DB.Snapshot()
 	must(w.t, err)
 	defer s.Close()
 	data, err := io.ReadAll(s)
@@ -346,7 +348,7 @@ func (f files) keyPages(t testing.TB) (branch int, leaves []int) {
 func (f files) options(t testing.TB, snapshot []byte) Options {
 	dir := t.TempDir()
 	o := Options{
-		DataDir: filepath.Join(dir, "old"), OutputDir: filepath.Join(dir, "new"), BumpRevision: DefaultBump, LockWait: 1, Logger: zap.NewNop(),
+		DataDir: filepath.Join(dir, "old"), OutputDir: filepath.Join(dir, "new"), BumpRevision: restore.DefaultBump, LockWait: 1, Logger: zap.NewNop(),
 		Progress: func(string, int64) func(int64) { return func(int64) {} },
 	}
 	must(t, os.MkdirAll(filepath.Join(o.DataDir, "member"), 0o700))
@@ -366,10 +368,10 @@ func (o *original) check(t testing.TB, r *Report) (got outcome) {
 	t.Helper()
 	b, err := backend.Open(backend.Options{Path: filepath.Join(r.OutputDir, dbFile), NoSync: true})
 	must(t, err)
-	m, err := newMachine(b, false)
+	m, err := offline.New(b, false)
 	must(t, err)
 	got = observe(t, m)
-	must(t, m.close())
+	must(t, m.Close())
 	defer func() {
 		if t.Failed() {
 			var text strings.Builder

@@ -16,6 +16,7 @@ import (
 	"quoin.dev/api/mvccpb"
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/utl/internal/offline"
 )
 
 // keyPageBytes is the size at which Keys ends a page.
@@ -55,13 +56,13 @@ func Keys(ctx context.Context, o Options, emit func(*pb.RangeResponse) error) (w
 	if err != nil {
 		return nil, err
 	}
-	defer m.close()
+	defer m.Close()
 	_ = os.RemoveAll(j.scratchDir) // the file stays open, and a broken pipe ends the process without its deferred calls
 	return j.report.Damage, j.emitKeys(m.KV, emit)
 }
 
 // committedState returns a copy of the database at path with the committed entries applied. A majority may have replaced the others.
-func (j *job) committedState(path string) (*machine, error) {
+func (j *job) committedState(path string) (*offline.Machine, error) {
 	s, _, err := j.readDatabase()
 	if err != nil {
 		return nil, err
@@ -73,7 +74,7 @@ func (j *job) committedState(path string) (*machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := newMachine(b, false)
+	m, err := offline.New(b, false)
 	if err != nil {
 		return nil, err
 	}
@@ -81,8 +82,8 @@ func (j *job) committedState(path string) (*machine, error) {
 	if upTo < j.log.commit {
 		addf(&j.report.Damage, "the WAL lacks committed entries after index %d", upTo)
 	}
-	if err := j.entries(s.index, upTo, func(e *raftpb.Entry) error { return m.apply(e, nil) }); err != nil {
-		return nil, errors.Join(err, m.close())
+	if err := j.entries(s.index, upTo, func(e *raftpb.Entry) error { return m.ApplyEntry(e, nil) }); err != nil {
+		return nil, errors.Join(err, m.Close())
 	}
 	return m, nil
 }

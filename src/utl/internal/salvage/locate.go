@@ -12,6 +12,7 @@ import (
 	"quoin.dev/api/mvccpb"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
+	"quoin.dev/utl/internal/offline"
 )
 
 // Entries do not name their revisions, and rows do not name their entries. What relates them is the key and the value of a put.
@@ -81,7 +82,7 @@ func (j *job) locate(s *state, before int64, earliest bool) (at anchor, err erro
 		matches[w.id] = match{}
 	}
 	err = j.entries(0, math.MaxUint64, func(e *raftpb.Entry) error {
-		r, _ := requestIn(e)
+		r, _ := offline.RequestIn(e)
 		visitOps(r, func(op *pb.RequestOp) {
 			if put := op.GetRequestPut(); put != nil && !put.IgnoreValue {
 				id := idOfPut(put.Key, put.Value)
@@ -125,7 +126,7 @@ func (j *job) endsLike(s *state) (ok bool, err error) {
 	}
 	ok, next := true, uint64(0)
 	err = j.entries(0, s.index, func(e *raftpb.Entry) error {
-		r, _ := requestIn(e)
+		r, _ := offline.RequestIn(e)
 		ok, next = ok || e.GetIndex() != next || r.GetAlarm() != nil || r.GetAuthDisable() != nil, e.GetIndex()+1
 		if p := r.GetPut(); p != nil && p.Lease == 0 && !p.IgnoreValue && !p.IgnoreLease {
 			ok = false

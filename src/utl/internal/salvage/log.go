@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/storage/v2request"
 	"quoin.dev/storage/wal"
+	"quoin.dev/utl/internal/offline"
 )
 
 // foundingTerm is the term of the entries that bootstrap a cluster, and of the snapshot of a restore.
@@ -126,12 +126,12 @@ func (l *log) add(e *raftpb.Entry, position int) {
 
 // observe notes what an entry reveals about members and authentication.
 func (l *log) observe(e *raftpb.Entry) {
-	if change := changeIn(e); change != nil {
+	if change := offline.ChangeIn(e); change != nil {
 		if id := change.GetNodeId(); l.added[id] == nil || change.GetType() == raftpb.ConfChangeUpdateNode {
 			l.added[id] = change.GetContext()
 		}
 	}
-	switch r, _ := requestIn(e); {
+	switch r, _ := offline.RequestIn(e); {
 	case r == nil:
 	case r.AuthDisable != nil:
 		l.authenticated = false
@@ -210,34 +210,6 @@ func (j *job) entries(after, upTo uint64, fn func(*raftpb.Entry) error) error {
 }
 
 var errDiffers = errors.New("two reads returned different data; stop any process that uses the files, or copy them to a healthy disk first")
-
-// requestIn returns the request of an entry, or nil if it has none. The request aliases the entry.
-func requestIn(e *raftpb.Entry) (*pb.InternalRaftRequest, error) {
-	if e.GetType() != raftpb.EntryNormal || len(e.GetData()) == 0 {
-		return nil, nil
-	}
-	if old, err := v2request.Parse(e.GetData()); err == nil {
-		r, err := old.Translate()
-		if _, changesV2 := errors.AsType[*v2request.KeysError](err); changesV2 {
-			return nil, nil // the database never held these keys
-		}
-		return r, err
-	}
-	r := new(pb.InternalRaftRequest)
-	if err := r.UnmarshalVTUnsafe(e.GetData()); err != nil {
-		return nil, err
-	}
-	return r, nil
-}
-
-// changeIn returns the membership change of an entry, or nil.
-func changeIn(e *raftpb.Entry) *raftpb.ConfChange {
-	change := new(raftpb.ConfChange)
-	if e.GetType() != raftpb.EntryConfChange || proto.Unmarshal(e.GetData(), change) != nil {
-		return nil
-	}
-	return change
-}
 
 // visitOps calls fn for every operation that a request may run, in both branches of its transactions. A plain put or delete counts
 // as one operation.

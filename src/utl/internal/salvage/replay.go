@@ -14,10 +14,11 @@ import (
 	"quoin.dev/server/lease"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
+	"quoin.dev/utl/internal/offline"
 )
 
-const contestedNote = "The replay of the WAL rejected requests because of permissions or an alarm. Older etcd releases skip some of these checks. " +
-	"If one acknowledged such a write, the result may lack it."
+const laxNote = "The replay of the WAL applied requests that only old etcd releases allow, because of permissions or an alarm. " +
+	"If the cluster ran a later patch release, that has rejected them."
 
 // advance returns the state after the entries up to an index, which the log must reach from s.
 func (j *job) advance(s *state, upTo uint64) (*state, error) {
@@ -34,7 +35,7 @@ func (j *job) replayAside(s *state, from anchor, upTo uint64) (*state, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := newMachine(b, false)
+	m, err := offline.New(b, false)
 	if err != nil {
 		return nil, err
 	}
@@ -42,13 +43,13 @@ func (j *job) replayAside(s *state, from anchor, upTo uint64) (*state, error) {
 	err = j.entries(from.index, upTo, func(e *raftpb.Entry) error {
 		done += int64(len(e.GetData()))
 		progress(done)
-		return m.apply(e, nil)
+		return m.ApplyEntry(e, nil)
 	})
-	if err := errors.Join(err, m.close()); err != nil {
+	if err := errors.Join(err, m.Close()); err != nil {
 		return nil, err
 	}
-	if m.contested && !slices.Contains(j.report.Notes, contestedNote) { // not a loss, since this replay may only verify the database
-		addf(&j.report.Notes, contestedNote)
+	if m.SkippedChecks && !slices.Contains(j.report.Notes, laxNote) { // not a loss, since this replay may only verify the database
+		addf(&j.report.Notes, laxNote)
 	}
 	next, err := j.readIntact("the replayed WAL", o.Path)
 	if err != nil {
@@ -104,7 +105,7 @@ func (j *job) rewind(s *state) (*state, error) {
 func (j *job) tablesAt(s *state, index uint64) (tables, error) {
 	t, decided, changed := s.small.clone(), map[int64]bool{}, false
 	err := j.entries(0, s.index, func(e *raftpb.Entry) error {
-		r, _ := requestIn(e)
+		r, _ := offline.RequestIn(e)
 		later := e.GetIndex() > index
 		changed = changed || later && changesAccess(r)
 		id := r.GetLeaseGrant().GetID() | r.GetLeaseRevoke().GetID()
@@ -113,7 +114,7 @@ func (j *job) tablesAt(s *state, index uint64) (tables, error) {
 		}
 		// The last mention of a lease before the entry tells whether it existed, and otherwise the first one after it.
 		if decided[id] = true; (r.LeaseGrant != nil) != later {
-			schema.PutLease(t, &leasepb.Lease{ID: id, TTL: replacementTTLSeconds})
+			schema.PutLease(t, &leasepb.Lease{ID: id, TTL: offline.ReplacementTTLSeconds})
 		} else {
 			schema.DeleteLease(t, id)
 		}
@@ -143,7 +144,7 @@ func (j *job) replay(path string, s *state) (_ *doubts, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if d.machine, err = newMachine(b, d.inexact || d.leases); err != nil {
+	if d.Machine, err = offline.New(b, d.inexact || d.leases); err != nil {
 		return nil, err
 	}
 	d.Watches = d
@@ -159,13 +160,13 @@ func (j *job) replay(path string, s *state) (_ *doubts, err error) {
 		}
 		done += int64(len(e.GetData()))
 		progress(done)
-		return d.apply(e, d.before)
+		return d.ApplyEntry(e, d.before)
 	})
 	if err != nil {
-		return nil, errors.Join(err, d.close())
+		return nil, errors.Join(err, d.Close())
 	}
-	if d.contested {
-		addf(&j.report.Losses, contestedNote)
+	if d.SkippedChecks {
+		addf(&j.report.Losses, laxNote)
 	}
 	if first > 0 {
 		addf(&j.report.Sources, "WAL entries %d to %d", first, applied)
@@ -216,7 +217,7 @@ func (j *job) nameMissing(s *state, d *doubts) error {
 	defer txn.End()
 	missing := map[string]bool{}
 	err := j.entries(0, math.MaxUint64, func(e *raftpb.Entry) error {
-		r, _ := requestIn(e)
+		r, _ := offline.RequestIn(e)
 		visitOps(r, func(op *pb.RequestOp) {
 			if put := op.GetRequestPut(); put != nil {
 				if _, exists := txn.Get(put.Key); !exists && (put.Lease == 0 || d.Leases.Exists(lease.ID(put.Lease))) {

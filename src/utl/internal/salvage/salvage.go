@@ -28,9 +28,6 @@ import (
 	"quoin.dev/utl/storefile"
 )
 
-// DefaultBump covers a week at 1500 writes per second.
-const DefaultBump = 1_000_000_000
-
 // Options of a salvage, named like the flags.
 type Options struct {
 	DataDir      string
@@ -191,7 +188,7 @@ func (j *job) write(snapDir, walDir string) (err error) {
 		return err
 	}
 	id, err := j.finishDatabase(s, d)
-	if err := errors.Join(err, d.close()); err != nil {
+	if err := errors.Join(err, d.Close()); err != nil {
 		return err
 	}
 	if j.DryRun {

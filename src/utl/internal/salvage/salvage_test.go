@@ -253,7 +253,7 @@ func TestWriteThatEtcdMayHaveAcceptedIsReported(t *testing.T) {
 			{Alarm: &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE}},
 			{Txn: &pb.TxnRequest{Success: []*pb.RequestOp{nested}}},
 		}}.run(t)
-		if r, _ := run(t, o, o.files, nil); slices.Contains(r.Losses, contestedNote) != want {
+		if r, _ := run(t, o, o.files, nil); slices.Contains(r.Losses, laxNote) != want {
 			t.Errorf("at version %s got %+v", version, r)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
+	"quoin.dev/utl/internal/offline"
 )
 
 // smallBuckets are all buckets but backend.Key.
@@ -73,7 +74,7 @@ func checkRow(bucket backend.Bucket, key, value []byte) (err error) {
 	case backend.Cluster:
 		_, err = schema.ReadDowngrade(t)
 		if v := schema.ClusterVersion(t); v != "" {
-			err = clusterOptions.CheckVersion(v)
+			err = offline.ClusterOptions.CheckVersion(v)
 		}
 	case backend.Members:
 		_, err = schema.Members(t)

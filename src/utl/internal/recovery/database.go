@@ -1,0 +1,74 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"quoin.dev/pkg/vfs"
+	"quoin.dev/storage/backend"
+	"quoin.dev/storage/layout"
+	"quoin.dev/storage/restore"
+	"quoin.dev/storage/snap"
+	"quoin.dev/storage/v2request"
+	"quoin.dev/storage/wal"
+	"quoin.dev/utl/internal/offline"
+)
+
+// start returns the snapshot at which the recovered log begins. No entry leads to it, so no member can get there by a replay.
+func (s *survivor) start() wal.Mark {
+	end := s.plan.Log.HardState
+	return wal.Mark{Index: end.GetCommit() + 1, Term: end.GetTerm() + 1, ConfState: &raftpb.ConfState{Voters: []uint64{s.id}}}
+}
+
+// buildDatabase writes the recovered database to path, and returns the members in the form of a raft snapshot.
+func (r *Recovery) buildDatabase(ctx context.Context, files owned, path string) (image []byte, err error) {
+	s := r.chosen
+	progress, done := r.options.Progress("writing the new database", s.lock.Size()), int64(0)
+	err = copyFile(ctx, files, s.dbPath, path, func(n int64) {
+		done += n
+		progress(done)
+	})
+	if err != nil {
+		return nil, err
+	}
+	b, err := backend.Open(backend.Options{Path: path, PendingBytes: offline.PendingBytes})
+	if err != nil {
+		return nil, err
+	}
+	m, err := offline.New(b, false)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, m.Close()) }()
+	for _, e := range s.plan.Log.Entries[s.applied.Index-s.from.Index:] {
+		if ctx.Err() != nil {
+			return nil, errInterrupted
+		}
+		if err := m.ApplyEntry(e, nil); err != nil {
+			return nil, err
+		}
+	}
+	r.Report.Revision = m.KV.Revision()
+	r.Report.StartRevision = r.Report.Revision + restore.DefaultBump
+	restore.Bump(b, r.Report.StartRevision)
+	start := s.start()
+	b.CommitNewLog(backend.Applied{Index: start.Index, Term: start.Term, ConfState: start.ConfState})
+	return m.Members.EncodeV2Store(), nil
+}
+
+// checkV2 rejects a member of etcd 3.5 or older whose v2 store is in use. That is not in the database, so the recovery would discard it.
+func (s *survivor) checkV2() error {
+	if s.sealed {
+		return nil
+	}
+	snapshot, _ := snap.ReadFile(vfs.OS(), snap.FilePath(layout.SnapDir(s.dir.Data), s.from)) // a complete log needs none
+	store, _ := v2request.Replay(snapshot.GetData(), s.log.Entries)                           // an image that is not a v2 store is empty
+	if len(store.Keys) == 0 && !store.AuthEnabled {
+		return nil
+	}
+	return fmt.Errorf("the member in %s has v2 API keys or v2 authentication, which this command cannot keep; "+
+		"copy the directory, and start etcd on it once with --force-new-cluster", s.dir.Data)
+}

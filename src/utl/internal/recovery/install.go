@@ -1,0 +1,137 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
+
+	"quoin.dev/pkg/vfs"
+	"quoin.dev/server/forcenew"
+	"quoin.dev/storage/layout"
+	"quoin.dev/storage/snap"
+	"quoin.dev/storage/wal"
+)
+
+// The files are written like a snapshot from a leader. Until wal.WAL.Restart, nothing refers to them, and the old member starts. After it,
+// the recovered member does: both quoin and etcd then move a received database into place.
+
+// workFile is the database while it is built. A member deletes such a name when it starts.
+const workFile = "tmp-recovered.db"
+
+// replace turns the chosen survivor into the recovered member.
+func (r *Recovery) replace(ctx context.Context) (err error) {
+	s := r.chosen
+	files := ownedLike(s.dir.member())
+	snaps, err := snap.Open(layout.SnapDir(s.dir.Data), snap.Options{FS: files})
+	if err != nil {
+		return err
+	}
+	log, err := s.openLog(files, r.options.Logger)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, log.Close()) }()
+	if err := r.stage(ctx, files, snaps); err != nil {
+		return err
+	}
+	if err := log.Restart(s.start()); err != nil {
+		return err
+	}
+	if err := s.dropBound(files); err != nil {
+		return err
+	}
+	if err := s.dropOldLog(files, log); err != nil {
+		return err
+	}
+	return s.moveDatabase(files)
+}
+
+// openLog locks the WAL. The lock on the database keeps members out, but not a second recovery.
+func (s *survivor) openLog(files vfs.FS, logger *zap.Logger) (*wal.WAL, error) {
+	if s.copied {
+		logger = zap.NewNop() // the WAL would warn about the hidden file
+	}
+	log, contents, err := wal.Open(s.dir.walPath(), s.onDisk.from, wal.Options{FS: s.walFS(files), Logger: logger})
+	if err != nil {
+		return nil, err
+	}
+	if endOf(s.onDisk.from, contents) != s.onDisk.end || contents.HardState.GetCommit() != s.onDisk.commit {
+		return nil, errors.Join(errors.New("another process has changed the WAL"), log.Close())
+	}
+	return log, nil
+}
+
+// stage writes the database, the raft snapshot and the marker.
+func (r *Recovery) stage(ctx context.Context, files owned, snaps *snap.Dir) error {
+	if _, err := snaps.RemoveTemporary(); err != nil {
+		return err
+	}
+	work, start := filepath.Join(snaps.Path(), workFile), r.chosen.start()
+	defer os.Remove(work) // after an error
+	image, err := r.buildDatabase(ctx, files, work)
+	if err != nil {
+		return err
+	}
+	if err := files.Rename(work, snap.ReceivedPath(snaps.Path(), start.Index)); err != nil {
+		return err
+	}
+	meta := &raftpb.SnapshotMetadata{Index: new(start.Index), Term: new(start.Term), ConfState: start.ConfState}
+	if err := snaps.Save(&raftpb.Snapshot{Data: image, Metadata: meta}); err != nil { // also syncs the rename
+		return err
+	}
+	return forcenew.Mark(files, r.chosen.dir.member(), start)
+}
+
+// dropOldLog deletes the segments from which a repair or a salvage could rebuild a database without the raised revision.
+func (s *survivor) dropOldLog(files vfs.FS, log *wal.WAL) error {
+	segments, err := log.Obsolete(s.start().Index)
+	if err != nil {
+		return err
+	}
+	for _, path := range segments {
+		if err := files.Remove(path); err != nil {
+			return err
+		}
+	}
+	return files.SyncDir(s.dir.walPath())
+}
+
+// moveDatabase puts the recovered database in place of the old one. If that is a link, it stays one.
+func (s *survivor) moveDatabase(files vfs.FS) error {
+	_ = s.lock.Close() // Windows cannot replace an open file; the WAL is still locked
+	s.lock = nil
+	dir, path := layout.SnapDir(s.dir.Data), layout.DBPath(s.dir.Data)
+	recovered := snap.ReceivedPath(dir, s.start().Index)
+	info, err := os.Lstat(path)
+	if err == nil && info.Mode().IsRegular() {
+		err = files.Rename(recovered, path)
+	} else if err = copyThroughLink(files, recovered, path); err == nil {
+		err = files.Remove(recovered)
+	}
+	if err != nil {
+		return err
+	}
+	return files.SyncDir(dir)
+}
+
+// copyThroughLink atomically replaces the target of a link, which may be on another file system.
+func copyThroughLink(files vfs.FS, from, link string) error {
+	target, err := filepath.EvalSymlinks(link)
+	if err != nil {
+		return err
+	}
+	in, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	return vfs.WriteFile(files, target, target+partialSuffix, 0o600, func(w io.Writer) error {
+		_, err := io.Copy(w, in)
+		return err
+	})
+}
