@@ -72,55 +72,6 @@ func TestEmptyMemberJoins(t *testing.T) {
 	}, lab.Etcd34)
 }
 
-// TestDisputedRequests sends requests that early patch releases accept and quoin rejects. The members must not diverge.
-func TestDisputedRequests(t *testing.T) {
-	eachOld(t, func(t *testing.T, old lab.Kind) {
-		c, ctx := startOld(t, old, 3), lab.Context(t)
-		etcd, quoin := c.Members[0], c.Members[1]
-		enableAuth(t, etcd)
-		c.Speak(lab.Identity{User: "root", Password: "secret"})
-		var users accounts
-		users.add(t, etcd)
-		quoin.Stop(t)
-		quoin.Start(t, lab.Quoin)
-		root, user := lab.Client(t, quoin), lab.Identity{User: users[0].user, Password: users[0].password}
-
-		nested := clientv3.OpTxn(nil, []clientv3.Op{clientv3.OpPut("forbidden", "")}, nil)
-		if _, err := lab.ClientAs(t, user, quoin).Txn(ctx).Then(nested).Commit(); err == nil {
-			t.Error("quoin accepted a forbidden put in a nested transaction")
-		}
-		if _, err := root.RoleGrantPermission(ctx, appRole, "b", "a", clientv3.PermissionType(clientv3.PermRead)); err == nil {
-			t.Error("quoin granted a permission on an empty range")
-		}
-		if _, err := root.Txn(ctx).Then(clientv3.OpPut("k", ""), clientv3.OpGet("k", clientv3.WithRev(1<<40))).Commit(); err == nil {
-			t.Error("quoin accepted a read at a future revision")
-		}
-		if _, err := lab.ClientAs(t, user, etcd).Put(ctx, "forbidden", ""); err == nil {
-			t.Error("etcd accepted a forbidden put")
-		}
-		if old != lab.Etcd35 {
-			anonymous := lab.ClientAs(t, lab.Identity{}, etcd)
-			lease, err := anonymous.Grant(ctx, leaseTTL)
-			must(t, err)
-			leased, err := root.Put(ctx, "leased", "", clientv3.WithLease(lease.ID))
-			must(t, err)
-			ok(t)(anonymous.Compact(ctx, leased.Header.Revision))
-
-			lax := lab.ClientAs(t, user, etcd)
-			for _, op := range []clientv3.Op{nested, clientv3.OpPut(appPrefix+"shared", "", clientv3.WithLease(lease.ID))} {
-				ok(t)(lax.Txn(ctx).Then(op).Commit())
-				expectKeys(t, quoin, allKeys(t, etcd))
-			}
-			ok(t)(lab.Client(t, etcd).RoleGrantPermission(ctx, appRole, "b", "a", clientv3.PermissionType(clientv3.PermRead)))
-			quoin.Kill(t)
-			lab.Succeeding(t, func() (*clientv3.TxnResponse, error) { return lax.Txn(ctx).Then(nested).Commit() })
-			quoin.Start(t, lab.Quoin)
-		}
-		users.verify(t, quoin) // etcd would reject these writes if its auth revision were ahead.
-		expectHealthy(t, c.Members...)
-	}, lab.Etcd34)
-}
-
 const appliedSnapshot = "applied snapshot"
 
 // truncateLog writes more entries than a leader keeps for its followers. Not every old version has a flag for that number.

@@ -26,8 +26,8 @@ var patroniConfig string
 // patroniTTL is the shortest TTL of the leader lock that Patroni supports.
 const patroniTTL = 20 * time.Second
 
-// TestPatroniKeepsItsLeader runs a primary and a replica of PostgreSQL through a rolling migration from 3.4 and back. Patroni has a
-// password and the setting that the rehearsal advises, and is restarted after each leg.
+// TestPatroniKeepsItsLeader runs a primary and a replica of PostgreSQL through a migration from 3.4 and back. Patroni has a password,
+// so all members switch at once. It has the setting that the rehearsal advises, and is restarted after each leg.
 func TestPatroniKeepsItsLeader(t *testing.T) {
 	if !fullMatrix {
 		t.Skip("runs with INTEROP_MIGRATION=all")
@@ -72,11 +72,11 @@ func TestPatroniKeepsItsLeader(t *testing.T) {
 	primary.awaitLog(t, "the leader with the lock")
 	for _, kind := range []lab.Kind{lab.Quoin, lab.Etcd34} {
 		for _, m := range c.Members {
-			m.Stop(t)
-			m.Start(t, kind)
-			primary.awaitLog(t, "the leader with the lock")
-			ok(t)(primary.query(t, "insert into swaps values ('"+m.Name+"')"))
+			m.Kill(t)
 		}
+		startAll(t, c, kind)
+		primary.awaitLog(t, "the leader with the lock")
+		ok(t)(primary.query(t, "insert into swaps values ('"+string(kind)+"')"))
 		time.Sleep(patroniTTL * 3 / 2) // The lock survives this only if it is renewed.
 		if got := leadership(); got != want {
 			t.Fatalf("on %s the leader is %s, want %s", kind, got, want)
@@ -86,8 +86,8 @@ func TestPatroniKeepsItsLeader(t *testing.T) {
 		replica.awaitLog(t, "a secondary, and following a leader")
 	}
 	testwait.NoError(t, "the replica catches up", func() error {
-		if got, err := replica.query(t, "select count(*), pg_is_in_recovery() from swaps"); got != "6|t" {
-			return fmt.Errorf("the replica returned %q and error %v, want 6 rows in recovery", got, err)
+		if got, err := replica.query(t, "select count(*), pg_is_in_recovery() from swaps"); got != "2|t" {
+			return fmt.Errorf("the replica returned %q and error %v, want 2 rows in recovery", got, err)
 		}
 		return nil
 	})

@@ -38,7 +38,7 @@ var routes = []route{
 }
 
 // TestRoundTrip takes a cluster with TLS, auth, leases, a learner, removed members and purged WALs to quoin, back to etcd and to quoin
-// again, and finalizes the migration.
+// again, and finalizes the migration. It leaves authentication off where that rules out the route.
 func TestRoundTrip(t *testing.T) {
 	eachOld(t, func(t *testing.T, old lab.Kind) {
 		for _, r := range routes {
@@ -57,6 +57,7 @@ type trip struct {
 	route
 	*lab.Cluster // the voting members; the first is never removed
 	learner      *lab.Member
+	auth         bool
 	accounts     accounts
 	loads        []*lab.Writes
 }
@@ -73,7 +74,9 @@ func roundTrip(t *testing.T, old lab.Kind, r route) {
 	}
 	startAll(t, c.Cluster, old)
 	awaitVersion(t, clusterVersions[old], c.Members...)
-	enableAuth(t, first)
+	if c.auth = !r.rolling || !lacksPermissionChecks(old); c.auth {
+		enableAuth(t, first)
+	}
 	c.purgeWALs(t)
 	c.addLearner(t)
 	c.replaceMember(t)
@@ -118,6 +121,12 @@ func awaitFinalSnapshot(t *testing.T, m *lab.Member) {
 	})
 }
 
+func (c *trip) addAccount(t *testing.T, m *lab.Member) {
+	if c.auth {
+		c.accounts.add(t, m)
+	}
+}
+
 func (c *trip) all() []*lab.Member { return append(slices.Clone(c.Members), c.learner) }
 
 // switchTo replaces the binary of every member while clients write and watch.
@@ -134,7 +143,7 @@ func (c *trip) switchTo(t *testing.T, kind lab.Kind) {
 	load.Reach(t, 20)
 	if c.rolling {
 		for _, m := range c.Members {
-			c.accounts.add(t, m)
+			c.addAccount(t, m)
 			c.stop(m, t)
 			load.Reach(t, 20)
 			m.Start(t, kind)
@@ -142,7 +151,7 @@ func (c *trip) switchTo(t *testing.T, kind lab.Kind) {
 		}
 		c.stop(c.learner, t)
 	} else {
-		c.accounts.add(t, first)
+		c.addAccount(t, first)
 		for _, m := range c.all() {
 			c.stop(m, t)
 		}
@@ -223,7 +232,7 @@ func (c *trip) replaceMember(t *testing.T) {
 	lead(t, first, c.Members) // With auth, old versions promote only through the leader.
 	lab.PromoteMember(t, first, idOf(t, c.learner))
 	c.Members = c.all()
-	c.accounts.add(t, first)
+	c.addAccount(t, first)
 	c.verify(t)
 	removed := c.Members[1]
 	lab.RemoveMember(t, first, idOf(t, removed))

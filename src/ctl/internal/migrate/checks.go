@@ -16,9 +16,33 @@ import (
 // oldestPatch is, by minor version, the oldest patch release that can share a cluster with quoin.
 var oldestPatch = map[int]int{4: 23, 5: 5, 6: 11, 7: 0}
 
+// oldestPatchWithAuth is the same while authentication is enabled. No release of 3.4 has all permission checks.
+var oldestPatchWithAuth = map[int]int{5: 36, 6: 11, 7: 0}
+
 func needsSwitch(m admin.Member) bool { return m.Software.Implementation != "quoin" }
 
 func cannotMix(m admin.Member) bool { return versionOf(m).Patch < oldestPatch[versionOf(m).Minor] }
+
+func lacksPermissionChecks(m admin.Member) bool {
+	oldest, exists := oldestPatchWithAuth[versionOf(m).Minor]
+	return !exists || versionOf(m).Patch < oldest
+}
+
+// checkPermissions warns if authentication rules out a rolling migration.
+func checkPermissions(members admin.Members, auth bool) []Check {
+	lax := members.Where(needsSwitch).Where(lacksPermissionChecks)
+	if !auth || len(members) == 1 || len(lax) == 0 {
+		return nil
+	}
+	v := versionOf(lax[0])
+	oldest, exists := oldestPatchWithAuth[v.Minor]
+	target := fmt.Sprintf("%s.%d", v.Series(), oldest)
+	if !exists {
+		target = fmt.Sprintf("3.5.%d", oldestPatchWithAuth[5])
+	}
+	return []Check{{"auth", warning, fmt.Sprintf("With authentication, quoin does not share a cluster with %s, which lacks permission checks. "+
+		"To migrate without downtime, upgrade to etcd %s or later first.", lax[0].Name(), target)}}
+}
 
 func checkVersions(members admin.Members) Check {
 	members = members.Where(func(m admin.Member) bool { return m.Status != nil })

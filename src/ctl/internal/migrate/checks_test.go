@@ -78,6 +78,30 @@ func TestV2Auth(t *testing.T) {
 	}
 }
 
+func TestAuthenticationNeedsPatchedMembers(t *testing.T) {
+	for _, test := range []struct {
+		members string
+		auth    bool
+		upgrade string // that a rolling migration needs
+	}{
+		{members: "3.4.23 3.4.23"},
+		{members: "3.4.23", auth: true},
+		{members: "3.4.44 3.4.44", auth: true, upgrade: "3.5.36"},
+		{members: "3.5.36 3.5.35", auth: true, upgrade: "3.5.36"},
+		{members: "3.5.36 quoin", auth: true},
+		{members: "3.6.10 3.6.11", auth: true, upgrade: "3.6.11"},
+		{members: "3.6.11 3.6.11", auth: true},
+		{members: "3.7.0 3.7.0", auth: true},
+	} {
+		r := rehearser{members: newCluster(test.members).members(), auth: test.auth}
+		r.plan()
+		checks := fmt.Sprint(checkPermissions(r.members, r.auth))
+		if (r.result.Method == stopAll) != (test.upgrade != "") || !strings.Contains(checks, test.upgrade) {
+			t.Errorf("%+v: %s, %s", test, r.result.Method, checks)
+		}
+	}
+}
+
 func TestPlan(t *testing.T) {
 	for _, test := range []struct{ members, order, has, lacks string }{
 		{"3.5.5 3.5.5 quoin ?3.5.5", "rolling [node4 node2 node1]", "steps 3 and 4 on node2, then node1 (the leader)", "unavailable"},
@@ -85,8 +109,7 @@ func TestPlan(t *testing.T) {
 		{"3.5.5 3.5.4", "stop-all [node2 node1]", "Stop quoin on all members", "at a time"},
 		{"3.6.11", "rolling [node1]", "Add --hold-cluster-version", "only before.db"},
 		{"3.7.5", "rolling [node1]", "at any time", "finalize"},
-		{"3.7.5", "rolling [node1]", "LeaseCheckpoint=true", "finalize"},
-		{"3.6.11", "rolling [node1]", "downgrade", "LeaseCheckpoint"},
+		{"3.6.11", "rolling [node1]", "downgrade", "at any time"},
 		{"quoin", "none []", "status", "etcd"},
 	} {
 		r := rehearser{members: newCluster(test.members).members()}

@@ -33,7 +33,8 @@ func (r *rehearser) plan() {
 	for _, m := range slices.Concat(old.Where(admin.Member.Learner), followers, old.Where(admin.Member.Leads)) {
 		result.Order = append(result.Order, m.Name())
 	}
-	if result.Method = rolling; slices.ContainsFunc(old, cannotMix) {
+	result.Method = rolling
+	if slices.ContainsFunc(old, cannotMix) || len(checkPermissions(r.members, r.auth)) > 0 {
 		result.Method = stopAll
 	}
 	result.Steps, result.Rollback = r.steps(old), r.wayBack(versionOf(old[0]))
@@ -80,7 +81,7 @@ func (r *rehearser) wayBack(to etcdversion.Version) []string {
 	if r.result.Method == stopAll {
 		swap = "Stop quoin on all members, then start etcd %s with its old settings on the same data directories."
 	}
-	limit := "This works at any time. Unless a quoin member keeps running, add --feature-gates=LeaseCheckpoint=true, or leases may expire early."
+	limit := "This works at any time."
 	switch {
 	case to.Before(6):
 		limit = "This works until you finalize. After that, only before.db is left, without the later writes."

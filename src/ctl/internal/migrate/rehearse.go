@@ -91,6 +91,7 @@ func Rehearse(ctx context.Context, cluster *admin.Cluster, runner *runbook.Runne
 				var checks []Check
 				checks, r.lost = checkClients(r.witnesses(ctx, cluster), r.auth)
 				r.record(p, checks...)
+				r.record(p, checkPermissions(r.members, r.auth)...)
 				return ctx.Err()
 			})
 		})
