@@ -42,6 +42,8 @@ func TestUncommittedRemovalsAreCommitted(t *testing.T) {
 
 func TestMarkerCountsOnlyUntilTheFirstElection(t *testing.T) {
 	state := func(term, commit uint64) *raftpb.HardState { return &raftpb.HardState{Term: &term, Commit: &commit} }
+	p, err := NewPlan(survivor(t))
+	NewWithT(t).Expect(err).NotTo(HaveOccurred())
 	recovered := &wal.Contents{HardState: state(3, 6)}
 	for name, c := range map[string]struct {
 		log  *wal.Contents
@@ -56,7 +58,7 @@ func TestMarkerCountsOnlyUntilTheFirstElection(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w, files := NewWithT(t), vfs.NewMem()
 			w.Expect(files.MkdirAll("/member", 0o700)).To(Succeed())
-			w.Expect(Mark(files, "/member", wal.Mark{Index: 6, Term: 3})).To(Succeed())
+			w.Expect(p.Mark(files, "/member")).To(Succeed())
 			w.Expect(Marked(files, "/member", c.log)).To(Equal(c.want))
 			w.Expect(Marked(files, "/member", recovered)).To(Equal(c.want), "a stale marker is deleted")
 		})

@@ -25,9 +25,9 @@ type marker struct {
 	Term  uint64 `json:"term"`
 }
 
-// Mark records in a member directory that its log is about to restart from a recovered snapshot.
-func Mark(fsys vfs.FS, memberDir string, snapshot wal.Mark) error {
-	data, err := json.Marshal(marker{Last: snapshot.Index, Term: snapshot.Term})
+// Mark records in a member directory that its log is about to restart from p.Snapshot.
+func (p *Plan) Mark(fsys vfs.FS, memberDir string) error {
+	data, err := json.Marshal(marker{Last: p.Snapshot.Index, Term: p.Snapshot.Term})
 	if err != nil {
 		return err
 	}

@@ -50,6 +50,8 @@ type Plan struct {
 	Needless bool
 	// Log is the survivor's log after Write.
 	Log *wal.Contents
+	// Snapshot is where a new log starts that replaces Log. No entry leads to it, so no member can get there by a replay.
+	Snapshot wal.Mark
 
 	unchanged int // number of entries in Log that are on disk already
 }
@@ -93,6 +95,7 @@ func NewPlan(s Survivor) (*Plan, error) {
 	}
 	state := &raftpb.HardState{Term: new(term), Vote: new(s.Log.HardState.GetVote()), Commit: new(last)}
 	p.Log = &wal.Contents{Metadata: s.Log.Metadata, HardState: state, Entries: entries}
+	p.Snapshot = wal.Mark{Index: last + 1, Term: term + 1, ConfState: &raftpb.ConfState{Voters: []uint64{s.ID}}}
 	return p, nil
 }
 

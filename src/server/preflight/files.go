@@ -16,7 +16,6 @@ import (
 	"quoin.dev/server/internal/legacy"
 	"quoin.dev/server/internal/request/rootuser"
 	"quoin.dev/server/logging"
-	"quoin.dev/server/membership"
 )
 
 // directories checks the data and WAL directories.
@@ -63,9 +62,8 @@ func (r *report) contents() {
 		r.add(Warning, flag, "when you no longer need a rollback, run `quoinctl migrate finalize`",
 			"the cluster version is %s; quoin keeps the data readable by that etcd version", status.ClusterVersion)
 	}
-	if refusal := legacy.CheckPermissions(status.ClusterVersion); status.AuthAmongEtcd && refusal != nil {
-		minor, _ := membership.ParseMinor(status.ClusterVersion) // CheckPermissions has parsed it
-		r.add(Warning, flag, legacy.PermissionsStep(int64(minor.Minor)),
+	if status.AuthAmongEtcd && legacy.CheckPermissions(status.ClusterVersion) != nil {
+		r.add(Warning, flag, legacy.PermissionsStep(status.ClusterVersion),
 			"authentication is enabled, so the member does not start while a peer runs an etcd release that lacks permission checks")
 	}
 	if status.V2Auth {

@@ -43,12 +43,13 @@ func CheckPermissions(release string) error {
 		return nil
 	}
 	return fmt.Errorf("etcd %s lacks permission checks, and cannot share a cluster with quoin while authentication is enabled; %s",
-		release, PermissionsStep(v.Minor))
+		release, PermissionsStep(release))
 }
 
-// PermissionsStep says how to migrate from a minor version of etcd before 3.7 while authentication is enabled.
-func PermissionsStep(minor int64) string {
+// PermissionsStep says how to migrate from a release that fails CheckPermissions.
+func PermissionsStep(release string) string {
 	const allAtOnce = "stop all etcd members, and then start quoin on each"
+	minor := semver.New(release).Minor
 	if patch := firstWithPermissions(minor); patch != never {
 		return fmt.Sprintf("first upgrade the etcd members to 3.%d.%d or later, or %s", minor, patch, allAtOnce)
 	}

@@ -5,23 +5,14 @@ import (
 	"errors"
 	"fmt"
 
-	"go.etcd.io/raft/v3/raftpb"
-
 	"quoin.dev/pkg/vfs"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/restore"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/v2request"
-	"quoin.dev/storage/wal"
 	"quoin.dev/utl/internal/offline"
 )
-
-// start returns the snapshot at which the recovered log begins. No entry leads to it, so no member can get there by a replay.
-func (s *survivor) start() wal.Mark {
-	end := s.plan.Log.HardState
-	return wal.Mark{Index: end.GetCommit() + 1, Term: end.GetTerm() + 1, ConfState: &raftpb.ConfState{Voters: []uint64{s.id}}}
-}
 
 // buildDatabase writes the recovered database to path, and returns the members in the form of a raft snapshot.
 func (r *Recovery) buildDatabase(ctx context.Context, files owned, path string) (image []byte, err error) {
@@ -54,7 +45,7 @@ func (r *Recovery) buildDatabase(ctx context.Context, files owned, path string) 
 	r.Report.Revision = m.KV.Revision()
 	r.Report.StartRevision = r.Report.Revision + restore.DefaultBump
 	restore.Bump(b, r.Report.StartRevision)
-	start := s.start()
+	start := s.plan.Snapshot
 	b.CommitNewLog(backend.Applied{Index: start.Index, Term: start.Term, ConfState: start.ConfState})
 	return m.Members.EncodeV2Store(), nil
 }

@@ -11,7 +11,6 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/pkg/vfs"
-	"quoin.dev/server/forcenew"
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/wal"
@@ -39,7 +38,7 @@ func (r *Recovery) replace(ctx context.Context) (err error) {
 	if err := r.stage(ctx, files, snaps); err != nil {
 		return err
 	}
-	if err := log.Restart(s.start()); err != nil {
+	if err := log.Restart(s.plan.Snapshot); err != nil {
 		return err
 	}
 	if err := s.dropBound(files); err != nil {
@@ -71,7 +70,7 @@ func (r *Recovery) stage(ctx context.Context, files owned, snaps *snap.Dir) erro
 	if _, err := snaps.RemoveTemporary(); err != nil {
 		return err
 	}
-	work, start := filepath.Join(snaps.Path(), workFile), r.chosen.start()
+	work, start := filepath.Join(snaps.Path(), workFile), r.chosen.plan.Snapshot
 	defer os.Remove(work) // after an error
 	image, err := r.buildDatabase(ctx, files, work)
 	if err != nil {
@@ -84,12 +83,12 @@ func (r *Recovery) stage(ctx context.Context, files owned, snaps *snap.Dir) erro
 	if err := snaps.Save(&raftpb.Snapshot{Data: image, Metadata: meta}); err != nil { // also syncs the rename
 		return err
 	}
-	return forcenew.Mark(files, r.chosen.dir.member(), start)
+	return r.chosen.plan.Mark(files, r.chosen.dir.member())
 }
 
 // dropOldLog deletes the segments from which a repair or a salvage could rebuild a database without the raised revision.
 func (s *survivor) dropOldLog(files vfs.FS, log *wal.WAL) error {
-	segments, err := log.Obsolete(s.start().Index)
+	segments, err := log.Obsolete(s.plan.Snapshot.Index)
 	if err != nil {
 		return err
 	}
@@ -106,7 +105,7 @@ func (s *survivor) moveDatabase(files vfs.FS) error {
 	_ = s.lock.Close() // Windows cannot replace an open file; the WAL is still locked
 	s.lock = nil
 	dir, path := layout.SnapDir(s.dir.Data), layout.DBPath(s.dir.Data)
-	recovered := snap.ReceivedPath(dir, s.start().Index)
+	recovered := snap.ReceivedPath(dir, s.plan.Snapshot.Index)
 	info, err := os.Lstat(path)
 	if err == nil && info.Mode().IsRegular() {
 		err = files.Rename(recovered, path)
