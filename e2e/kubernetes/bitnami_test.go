@@ -43,8 +43,8 @@ var _ = Describe("Migration from Bitnami's chart", Label("bitnami"), func() {
 		expectIntact(ctx, l)
 	}, SpecTimeout(specTimeout))
 
-	It("replaces etcd 3.5.21 member by member, and rolls back without a downgrade", func(ctx SpecContext) {
-		etcd := importEtcd(ctx, "3.5.21")
+	It("replaces etcd 3.5.37 member by member, and rolls back without a downgrade", func(ctx SpecContext) {
+		etcd := importEtcd(ctx, "3.5.37")
 		r := installBitnami(ctx, etcd, 3)
 		before := r.awaitMembers(ctx, 3)
 		l := r.startLoad(ctx)
