@@ -58,7 +58,7 @@ func TestChecksThatEtcdReleasesLack(t *testing.T) {
 		"NOSPACE, put in a txn":         {request: entry(txn(op(put("own", "")))), alarm: noSpace},
 		"NOSPACE, nested put":           {request: nested(put("own", "")), alarm: noSpace, lax: "3.6.13", strict: "3.6.14"},
 		"NOSPACE, forbidden delete":     {request: entry(del("other")), alarm: noSpace, lax: "3.5.35", strict: "3.5.36"},
-		"NOSPACE, grant without root":   {request: grantToApp("a", "b"), alarm: noSpace, lax: "3.5.35", strict: "3.5.36"},
+		"NOSPACE, grant without root":   {request: grantToApp("a", "b"), alarm: noSpace},
 		"CORRUPT, forbidden delete":     {request: entry(del("other")), alarm: corrupt},
 		"CORRUPT, forbidden nested put": {request: nested(put("other", "")), alarm: corrupt},
 	} {
