@@ -3,7 +3,6 @@ package recovery
 import (
 	"context"
 	"errors"
-	"io"
 	"os"
 	"path/filepath"
 
@@ -11,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/storage/backend"
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/wal"
@@ -104,33 +104,6 @@ func (s *survivor) dropOldLog(files vfs.FS, log *wal.WAL) error {
 func (s *survivor) moveDatabase(files vfs.FS) error {
 	_ = s.lock.Close() // Windows cannot replace an open file; the WAL is still locked
 	s.lock = nil
-	dir, path := layout.SnapDir(s.dir.Data), layout.DBPath(s.dir.Data)
-	recovered := snap.ReceivedPath(dir, s.plan.Snapshot.Index)
-	info, err := os.Lstat(path)
-	if err == nil && info.Mode().IsRegular() {
-		err = files.Rename(recovered, path)
-	} else if err = copyThroughLink(files, recovered, path); err == nil {
-		err = files.Remove(recovered)
-	}
-	if err != nil {
-		return err
-	}
-	return files.SyncDir(dir)
-}
-
-// copyThroughLink atomically replaces the target of a link, which may be on another file system.
-func copyThroughLink(files vfs.FS, from, link string) error {
-	target, err := filepath.EvalSymlinks(link)
-	if err != nil {
-		return err
-	}
-	in, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	return vfs.WriteFile(files, target, target+partialSuffix, 0o600, func(w io.Writer) error {
-		_, err := io.Copy(w, in)
-		return err
-	})
+	recovered := snap.ReceivedPath(layout.SnapDir(s.dir.Data), s.plan.Snapshot.Index)
+	return backend.Install(files, recovered, layout.DBPath(s.dir.Data))
 }
