@@ -66,7 +66,7 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with: {persist-credentials: false}
+        with: {fetch-depth: 0, persist-credentials: false}
       - uses: ./.github/actions/setup-go
         with: {cache: "true"}
       - run: .github/scripts/as-root.sh .github/scripts/install-tools.sh

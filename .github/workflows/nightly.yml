@@ -37,6 +37,17 @@ jobs:
             **/testdata/fuzz
           overwrite: true
 
+  # All other jobs use the Go version of releases.
+  oldest-go:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with: {persist-credentials: false}
+      - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
+        with: {go-version-file: go.work, cache: false}
+      - run: .github/scripts/report.sh oldest-go go run ./tools/check
+
   # The nodes of the test cluster need cgroup v1, which GitHub's runners lack; see release/README.md.
   kubernetes:
     if: vars.KUBERNETES_RUNNER != ''
@@ -60,7 +71,7 @@ jobs:
     timeout-minutes: 300
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with: {persist-credentials: false}
+        with: {fetch-depth: 0, persist-credentials: false}
       - uses: ./.github/actions/setup-go
       - run: .github/scripts/as-root.sh .github/scripts/install-tools.sh
       # `go run` would turn every exit code of the lab into 1.

@@ -22,7 +22,7 @@ var Releases = []Release{{"0.5.0", LatestRelease}, {"0.4.0", "dfa7c95"}}
 func (r Release) Name() string { return "quoin-" + r.Version }
 
 // ErrNoHistory means that the checkout is shallow, or not a Git repository.
-var ErrNoHistory = errors.New("this checkout lacks the commit of a release")
+var ErrNoHistory = errors.New("this checkout lacks the commit of a release; run git fetch --unshallow")
 
 // Released is Release.Spec for the latest release.
 func Released(ctx context.Context, pkg string) (Spec, error) { return Releases[0].Spec(ctx, pkg) }

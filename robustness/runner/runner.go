@@ -15,7 +15,6 @@ import (
 	"slices"
 	"time"
 
-	"quoin.dev/quoin/internal/build"
 	"quoin.dev/quoin/robustness/check"
 	"quoin.dev/quoin/robustness/history"
 	"quoin.dev/quoin/robustness/internal/binaries"
@@ -68,9 +67,6 @@ func Run(ctx context.Context, o Options) (*history.Record, error) {
 		if record.Skipped = cmp.Or(o.skipReason(ctx), o.machineSkipReason(ctx)); record.Skipped == "" {
 			err = execute(ctx, o, record)
 		}
-	}
-	if errors.Is(err, build.ErrNoHistory) {
-		record.Skipped, err = "builds earlier releases, but "+build.ErrNoHistory.Error(), nil
 	}
 	if len(record.Binaries) == 0 {
 		record.Binaries = slices.Clone(o.Servers)

@@ -73,7 +73,7 @@ func (b *builder) check(c *counts, args ...string) {
 // server would not yield to the tests, nor the linters to it.
 const noServer = "--batch"
 
-// bazelSample is what Bazel tests on every change. It builds with the Go version of releases, on whose net/http oneport depends.
+// bazelSample is what Bazel tests on every change.
 var bazelSample = []string{"//src/server/oneport/...", "//src/storage/..."}
 
 // bazelCommand returns the arguments that build or test at a level. Both need the same flags to share their results.

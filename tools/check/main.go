@@ -73,10 +73,11 @@ func main() {
 	since := flag.String("since", "", "like --changed, for all changes since this `commit`")
 	runAll := flag.Bool("all", false, "run all parts and tests, except slow ones that rarely fail")
 	runNightly := flag.Bool("nightly", false, "run everything")
-	strict := flag.Bool("strict", false, "fail if a test or part is skipped")
-	var allowedSkips *regexp.Regexp
-	flag.Func("allow-skip", "with --strict, accept skips whose name or reason matches this `regexp`", func(text string) (err error) {
-		allowedSkips, err = regexp.Compile(text)
+	strict := flag.Bool("strict", false, "fail if a test or part is skipped, unless it runs only with --nightly")
+	var allowedSkips []*regexp.Regexp
+	flag.Func("allow-skip", "with --strict, accept skips whose name or reason matches this `regexp`; may be repeated", func(text string) error {
+		allowed, err := regexp.Compile(text)
+		allowedSkips = append(allowedSkips, allowed)
 		return err
 	})
 	flag.Usage = func() {
@@ -103,7 +104,7 @@ func main() {
 		*since = cmp.Or(*since, "HEAD")
 	}
 	chosen, err := choose(to, flag.Args(), *since)
-	if err = cmp.Or(err, configureBuilds()); err != nil {
+	if err = cmp.Or(err, configureBuilds(), configureTests(to)); err != nil {
 		fmt.Fprintln(os.Stderr, "check:", err)
 		os.Exit(2)
 	}
@@ -146,12 +147,12 @@ func choose(to level, names []string, since string) ([]part, error) {
 }
 
 // run checks the parts, prints the totals and returns the exit code.
-func run(chosen []part, to level, strict bool, allowedSkips *regexp.Regexp) int {
+func run(chosen []part, to level, strict bool, allowedSkips []*regexp.Regexp) int {
 	total := &counts{out: os.Stdout}
 	start := time.Now()
 	total.checkAll(chosen, to)
 	if strict {
-		total.failSkips(allowedSkips)
+		total.failSkips(to, allowedSkips)
 	}
 	for _, s := range total.skips {
 		fmt.Println("skipped:", s)

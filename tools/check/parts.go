@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path"
 	"runtime"
 	"slices"
 	"strings"
@@ -40,11 +41,6 @@ func unit(c *counts, to level) error {
 	if err != nil {
 		return err
 	}
-	if to == nightly {
-		if err := errors.Join(os.Setenv("QUOIN_SALVAGE_SEEDS", "200"), os.Setenv("QUOIN_FENCE_STEPS", "3")); err != nil { // the tests inherit them
-			return err
-		}
-	}
 	return unitTests(c, strings.Fields(list), to)
 }
 
@@ -63,10 +59,15 @@ func unitTests(c *counts, packages []string, to level) (err error) {
 	if to == nightly {
 		args = append(args, "-timeout=2h") // for the exhaustive search of package fence
 	}
-	// The flag is part of the key of cached results. So only the packages that read it run again at a higher level.
-	var short, full []string
+	// The flag -short is part of the key of cached results. So only the packages that read it run again at a higher level.
+	var short, full, long []string
+	if to == all {
+		if long, err = withLongTests(); err != nil {
+			return err
+		}
+	}
 	for _, p := range packages {
-		if to == nightly || to == all && slices.Contains(withLongTests, p) {
+		if to == nightly || slices.Contains(long, p) {
 			full = append(full, p)
 		} else {
 			short = append(short, p)
@@ -94,8 +95,19 @@ var nightlyOnly = []string{
 	"quoin.dev/quoin/tools/release/compile", "quoin.dev/quoin/tools/release/internal/publish",
 }
 
-// withLongTests lists the packages that skip tests under -short. CI's --strict reports one that is missing here.
-var withLongTests = []string{"quoin.dev/server/embed", "quoin.dev/server/internal/safety/fence", "quoin.dev/ctl/internal/valueview"}
+// withLongTests returns the packages that read the flag -short.
+func withLongTests() ([]string, error) {
+	files, err := gitFiles("grep", "--files-with-matches", "--untracked", `testing\.Short()`, "--", "*.go", ":!"+interopDir)
+	if err != nil {
+		return nil, err
+	}
+	args := []string{"list", "-find"}
+	for _, file := range files {
+		args = append(args, "./"+path.Dir(file))
+	}
+	list, err := output("go", args...)
+	return strings.Fields(list), err
+}
 
 // slowest lists the packages whose tests take longest. They start first, in reverse order, so that none is left to run alone at the end.
 var slowest = []string{"quoin.dev/server/member", "quoin.dev/server/embed"}
@@ -124,13 +136,6 @@ func endToEnd(c *counts, to level) error {
 	}
 	if err := specs(c, suite{dir: "./e2e", filter: filter, processes: processes, timeout: 40 * time.Minute}); err != nil || to == quick {
 		return err
-	}
-	if to == nightly {
-		for _, variable := range []string{"QUOIN_PROCESSORS", "QUOIN_MANUAL", "QUOIN_ADVICE"} { // the tests inherit them
-			if err := os.Setenv(variable, "all"); err != nil {
-				return err
-			}
-		}
 	}
 	list, err := exec.Command("go", "list", "./e2e/...").Output()
 	if err != nil {
@@ -175,14 +180,9 @@ func interop(c *counts, to level) error {
 			goTest(c, interopDir, append(args, "-run=^TestFaults$|^TestRoundTrip$/3.4", "./parity/faults", "./migration")...))
 	}
 	seed := cmp.Or(os.Getenv("PARITY_SEED"), time.Now().Format("060102")+"000") // new cases every day
-	// The tests inherit these.
-	if err := errors.Join(os.Setenv("INTEROP_OTHERS", "1"), os.Setenv("INTEROP_MIGRATION", "all"), os.Setenv("INTEROP_REDIRECT", "all"),
-		os.Setenv("PARITY_SEED", seed), os.Setenv("PARITY_CASES", "600"), os.Setenv("PARITY_CAPACITY", "all")); err != nil {
-		return err
-	}
 	// The generated faults need the whole machine, so they run afterwards.
 	faults := []string{"PARITY_FAULT_SEED=" + cmp.Or(os.Getenv("PARITY_FAULT_SEED"), seed), "PARITY_FAULT_CASES=300"}
-	return errors.Join(goTest(c, interopDir, append(args, "-timeout=75m", "./...")...),
+	return errors.Join(goTestWith(c, []string{"PARITY_SEED=" + seed}, interopDir, append(args, "-timeout=75m", "./...")...),
 		goTestWith(c, faults, interopDir, append(args, "-timeout=60m", "./parity/faults")...))
 }
 
@@ -214,16 +214,11 @@ func robustness(c *counts, to level) error {
 		c.skip("robustness", "it needs Linux")
 		return nil
 	}
-	variables := map[string]string{"QUOIN_LAB_SHARE": "half"}
-	if to == nightly {
-		variables = map[string]string{"QUOIN_LAB_MUTANTS": "all", "QUOIN_LAB_MIXED": "3.5.37"}
+	var share []string
+	if to < nightly {
+		share = []string{"QUOIN_LAB_SHARE=half"}
 	}
-	for name, value := range variables {
-		if err := os.Setenv(name, value); err != nil { // the tests inherit it
-			return err
-		}
-	}
-	return errors.Join(goTest(c, "", noVet, "-p=1", "-timeout=90m", skipLong, "./robustness/..."),
+	return errors.Join(goTestWith(c, share, "", noVet, "-p=1", "-timeout=90m", skipLong, "./robustness/..."),
 		goTestWith(c, []string{"QUOIN_LAB_SEEDS=20"}, "", noVet, "-count=1", "-parallel=10", "-timeout=120m", "-run=^TestSample", apptestPackage))
 }
 

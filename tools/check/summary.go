@@ -4,18 +4,20 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 )
 
 // summaryVariable names the file that GitHub Actions shows on the page of a run.
 const summaryVariable = "GITHUB_STEP_SUMMARY"
 
-// failSkips turns each skip into a failure, unless allowed matches its name or reason. allowed may be nil.
-func (c *counts) failSkips(allowed *regexp.Regexp) {
+// failSkips turns each skip into a failure, unless the level has caused it, or one of allowed matches its name or reason.
+func (c *counts) failSkips(to level, allowed []*regexp.Regexp) {
 	skips := c.skips
 	c.skips, c.skipped = nil, 0
 	for _, s := range skips {
-		if allowed != nil && allowed.MatchString(s) {
+		matches := func(r *regexp.Regexp) bool { return r.MatchString(s) }
+		if to.leavesToTheNight(s) || slices.ContainsFunc(allowed, matches) {
 			c.skip(s, "")
 		} else {
 			c.fail("skipped with --strict", s)

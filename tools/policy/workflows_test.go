@@ -73,3 +73,18 @@ func TestCheckScriptRejectsSkippedSuites(t *testing.T) {
 		g.Expect(grep.Run()).To(Succeed(), "no test skips with %q; update .github/allowed-skips.txt", reason)
 	}
 }
+
+// TestLabJobsHaveTheHistory checks that the lab can build earlier releases.
+func TestLabJobsHaveTheHistory(t *testing.T) {
+	g := NewWithT(t)
+	for _, workflow := range []string{"ci.yml", "nightly.yml"} {
+		text, err := os.ReadFile(filepath.Join(root, ".github/workflows", workflow))
+		g.Expect(err).NotTo(HaveOccurred())
+		g.Expect(string(text)).To(ContainSubstring("quoin-lab run"), workflow)
+		for job := range strings.SplitSeq(string(text), "runs-on:") {
+			if strings.Contains(job, "quoin-lab run") {
+				g.Expect(job).To(ContainSubstring("fetch-depth: 0"), workflow)
+			}
+		}
+	}
+}
