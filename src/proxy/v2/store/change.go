@@ -26,9 +26,6 @@ func (s *Store) Change(ctx context.Context, r Request) (*Event, error) {
 		return nil, NewError(InvalidField, fmt.Sprintf("key is nested more than %d directories deep", MaxDepth))
 	}
 	st := assumedState(r.Path)
-	if r.Action == Delete {
-		st.at.file = &mvccpb.KeyValue{}
-	}
 	if r.needsState() {
 		var err error
 		if st, err = s.read(ctx, &r); err != nil {
@@ -38,8 +35,8 @@ func (s *Store) Change(ctx context.Context, r Request) (*Event, error) {
 	var l lease
 	for {
 		if left := st.leftover(); left != "" {
-			if err := s.clearExpired(ctx, left); err != nil {
-				return nil, Refusal(err)
+			if err := s.vacate(ctx, left, st.meta); err != nil {
+				return nil, err
 			}
 			var err error
 			if st, err = s.read(ctx, &r); err != nil {
@@ -47,12 +44,27 @@ func (s *Store) Change(ctx context.Context, r Request) (*Event, error) {
 			}
 			continue
 		}
+		if r.Action == Delete && r.Recursive && st.at.dir != nil {
+			var err error
+			if st.contents, err = s.survey(ctx, r.Path); err != nil {
+				return nil, Refusal(err)
+			}
+		}
 		event, next, err := s.attempt(ctx, &r, st, &l, nil)
 		if event != nil || err != nil {
 			return event, err
 		}
 		st = next
 	}
+}
+
+// vacate empties the range of a directory that does not exist, or fails if another application has keys there.
+func (s *Store) vacate(ctx context.Context, path string, at Meta) error {
+	foreign, err := s.clearExpired(ctx, path)
+	if foreign != "" {
+		return at.annotate(notOurs(foreign))
+	}
+	return Refusal(err)
 }
 
 func (s *Store) rootReadOnly(ctx context.Context) error {
@@ -98,10 +110,16 @@ func (s *Store) attempt(ctx context.Context, r *Request, st *state, l *lease, al
 	switch {
 	case err != nil: // the key may have been written, so its lease is left alone
 		return nil, nil, Refusal(err)
-	case !resp.Succeeded:
-		return nil, s.parseState(r, resp.Header, resp.Responses), nil
+	case resp.Succeeded:
+		return s.outcome(r, p, resp), nil, nil
 	}
-	return s.outcome(r, p, resp), nil, nil
+	if p.creates != "" {
+		if err := s.vacate(ctx, p.creates, meta(resp.Header)); err != nil {
+			s.revokeLater(l.id)
+			return nil, nil, err
+		}
+	}
+	return nil, s.parseState(r, resp.Header, resp.Responses), nil
 }
 
 func (s *Store) grant(ctx context.Context, ttl int64, l *lease) error {

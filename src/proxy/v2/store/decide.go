@@ -47,6 +47,8 @@ type plan struct {
 	key, record string
 	// prev is the index in then of the operation whose PrevKV is the previous node, or -1.
 	prev int
+	// creates is the topmost directory that the plan creates, or "". Its range must be empty.
+	creates string
 }
 
 func (p *plan) when(c ...client.Cmp) { p.ifs = append(p.ifs, c...) }
@@ -69,14 +71,15 @@ func (r *Request) needsState() bool {
 		return r.Refresh
 	case Create: // with a TTL, finding that the node exists would waste a lease
 		return r.InOrder || r.TTL != nil
-	case Delete:
-		return r.Dir || r.Recursive
 	}
 	return true
 }
 
 // decide returns the transaction for a request in the given state, or the error that rejects it. It is a pure function.
 func (s *Store) decide(r *Request, st *state, l lease) (*plan, *Error) {
+	if key := st.foreign(); key != "" {
+		return nil, notOurs(key)
+	}
 	switch r.Action {
 	case Set:
 		return s.set(r, st, l)
@@ -153,6 +156,11 @@ func (s *Store) set(r *Request, st *state, l lease) (*plan, *Error) {
 			return nil, NewError(NotFile, r.Path)
 		}
 		p.when(absent(s.layout.Dir(r.Path)))
+		if st.at.file == nil {
+			p.when(absent(s.layout.File(r.Path)))
+		} else {
+			p.when(spanOf(st.at.file, st.meta.Index).stillOurs()...)
+		}
 		if r.Dir {
 			p.replaces()
 			p.do(client.OpDelete(s.layout.File(r.Path), client.WithPrevKV()))
@@ -180,18 +188,26 @@ func (s *Store) create(r *Request, st *state, l lease) (*plan, *Error) {
 }
 
 func (s *Store) remove(r *Request, st *state) (*plan, *Error) {
-	if _, err := st.present(); err != nil {
+	kv, err := st.present()
+	if err != nil {
 		return nil, err
 	}
 	file, dir := s.layout.File(r.Path), s.layout.Dir(r.Path)
 	inside, end := dir+"\x00", s.layout.End(r.Path)
 	p := s.newPlan(st, len(st.ancestors))
+	deleted := spanOf(kv, st.meta.Index)
 	p.replaces()
 	switch {
 	case st.at.dir == nil:
 		p.when(keyExists(file), absent(dir))
 		p.do(client.OpDelete(file, client.WithPrevKV()))
+	case r.Recursive && st.contents.foreign != "":
+		return nil, notOurs(st.contents.foreign)
 	case r.Recursive:
+		if len(st.contents.ours) > 0 { // otherwise the directory was deleted meanwhile
+			deleted = st.contents.ours[0]
+		}
+		deleted.key, deleted.end = dir, end
 		p.when(keyExists(dir))
 		p.do(client.OpDelete(dir, client.WithPrevKV()), client.OpDelete(inside, client.WithRange(end)))
 	case !r.Dir:
@@ -202,6 +218,7 @@ func (s *Store) remove(r *Request, st *state) (*plan, *Error) {
 		p.when(keyExists(dir), absent(inside).WithRange(end))
 		p.do(client.OpDelete(dir, client.WithPrevKV()))
 	}
+	p.when(deleted.stillOurs()...)
 	p.do(s.recordDeletion(Delete, r.Path))
 	return p, nil
 }
@@ -225,44 +242,22 @@ func (s *Store) newPlan(st *state, depth int) *plan {
 
 // add puts a new node and its missing ancestors.
 func (s *Store) add(p *plan, r *Request, st *state, depth int, record v2layout.Record, l lease) {
-	var dirs []string // to create, top down
 	for _, dir := range st.ancestors[depth:] {
-		dirs = append(dirs, dir.path)
 		p.do(client.OpPut(s.layout.Dir(dir.path), v2layout.Encode(v2layout.Record{Silent: true})))
 	}
-	if r.Dir {
-		dirs = append(dirs, r.Path)
+	if depth < len(st.ancestors) {
+		p.creates = st.ancestors[depth].path
+	} else if r.Dir {
+		p.creates = r.Path
 	}
-	if len(dirs) > 0 {
-		s.clear(p, dirs, r)
+	if p.creates != "" {
+		p.when(absent(s.layout.Dir(p.creates)).WithRange(s.layout.End(p.creates)))
 	}
 	known := p.prev
-	record.New = depth < len(st.ancestors) && record.Action != Create
 	s.put(p, r.Path, r.Dir, record, l)
-	if known >= 0 || depth < len(st.ancestors) {
+	if known >= 0 {
 		p.prev = known
 	}
-}
-
-// clear deletes leftover keys below new directories. They exist if a directory of the same name expired and was not yet swept. A
-// transaction cannot delete a range in which it puts a key, so clear deletes the ranges between those keys.
-func (s *Store) clear(p *plan, dirs []string, r *Request) {
-	var keys []string
-	for _, dir := range dirs {
-		keys = append(keys, s.layout.Dir(dir))
-	}
-	if !r.Dir {
-		keys = append(keys, s.layout.File(r.Path))
-	}
-	end := s.layout.End(dirs[0])
-	for i, key := range keys {
-		next := end
-		if i+1 < len(keys) {
-			next = keys[i+1]
-		}
-		p.do(client.OpDelete(key+"\x00", client.WithRange(next)))
-	}
-	p.do(s.recordDeletion(Expire, dirs[0]))
 }
 
 // put writes the record of the request's node.

@@ -7,6 +7,8 @@
 // and reads the state again if they fail (change.go). Most writes need no prior read: their assumptions, such as that the
 // directory exists, become conditions of the transaction.
 //
+// Keys that other applications have written below the prefix are never changed (own.go).
+//
 // This package is part of quoin's implementation and is not meant for import by other programs.
 package store
 

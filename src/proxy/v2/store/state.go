@@ -25,6 +25,8 @@ type state struct {
 	at        pathEntry
 	// inside is the path of the first key below the path, if it was asked for; empty if there is none.
 	inside string
+	// contents is what a recursive delete would remove. It is read separately, at a later revision.
+	contents contents
 	// order is the Order key of the parent directory.
 	order *mvccpb.KeyValue
 }
@@ -39,8 +41,7 @@ func ancestors(path string) (all []string) {
 	return all
 }
 
-// assumedState returns the state that most writes find: all ancestors exist. Its entry for the path itself becomes a condition
-// only if the decision depends on it.
+// assumedState returns the state that most writes find: all ancestors exist, and nothing is at the path.
 func assumedState(path string) *state {
 	s := &state{at: pathEntry{path: path}}
 	for _, dir := range ancestors(path) {
@@ -128,6 +129,14 @@ func (s *state) depth() (int, *Error) {
 		}
 	}
 	return len(s.ancestors), nil
+}
+
+// foreign returns the key at the path if it belongs to another application, or "".
+func (s *state) foreign() string {
+	if kv, err := s.present(); err == nil && !isRecord(kv.Value) {
+		return string(kv.Key)
+	}
+	return ""
 }
 
 // present returns the node at the path. It fails if the node or an ancestor is missing, or if an ancestor is a file.

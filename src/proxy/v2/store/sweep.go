@@ -8,8 +8,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/api/mvccpb"
 	"quoin.dev/client"
-	"quoin.dev/storage/v2layout"
 )
 
 // sweepRetryDelay is the delay after a failed sweep, for instance while the cluster is unreachable.
@@ -56,7 +56,7 @@ func (s *Store) sweep(ctx context.Context) error {
 		}
 		for _, c := range resp.Events {
 			if path, dir := s.layout.Path(c.Kv.Key); dir {
-				if err := s.sweepOne(ctx, path); err != nil {
+				if _, err := s.clearExpired(ctx, path); err != nil {
 					return err
 				}
 			}
@@ -67,15 +67,6 @@ func (s *Store) sweep(ctx context.Context) error {
 
 var errWatchEnded = errors.New("watch closed")
 
-// sweepOne clears a deleted directory if it had a TTL. Other directories were deleted together with their contents.
-func (s *Store) sweepOne(ctx context.Context, path string) error {
-	known, err := s.client.Get(ctx, s.layout.Expiring(path), client.WithCountOnly())
-	if err != nil || known.Count == 0 {
-		return err
-	}
-	return s.clearExpired(ctx, path)
-}
-
 func (s *Store) sweepKnown(ctx context.Context) error {
 	prefix := s.layout.Expiring("/")
 	end := strings.TrimSuffix(prefix, "/") + "0"
@@ -85,7 +76,7 @@ func (s *Store) sweepKnown(ctx context.Context) error {
 			return err
 		}
 		for _, kv := range resp.Kvs {
-			if err := s.clearExpired(ctx, "/"+strings.TrimPrefix(string(kv.Key), prefix)); err != nil {
+			if _, err := s.clearExpired(ctx, "/"+strings.TrimPrefix(string(kv.Key), prefix)); err != nil {
 				return err
 			}
 			from = string(kv.Key) + "\x00"
@@ -95,17 +86,53 @@ func (s *Store) sweepKnown(ctx context.Context) error {
 	return nil
 }
 
-// clearExpired deletes a directory's contents unless the directory exists. It records a deletion only if there are contents.
-func (s *Store) clearExpired(ctx context.Context, path string) error {
-	dir, end := s.layout.Dir(path), client.WithRange(s.layout.End(path))
-	left, err := s.client.Get(ctx, dir, end, client.WithKeysOnly(), client.WithLimit(1))
-	if err != nil || len(left.Kvs) > 0 && string(left.Kvs[0].Key) == dir {
+// clearExpired deletes the store's keys in a directory that has expired. Unless the directory exists, it returns the first key that
+// remains in its range, which belongs to another application. Only directories with a TTL leave contents, and they have a marker.
+func (s *Store) clearExpired(ctx context.Context, path string) (foreign string, err error) {
+	dir := s.layout.Dir(path)
+	for {
+		resp, err := s.client.Txn(ctx).Then(
+			client.OpGet(dir, client.WithRange(s.layout.End(path)), client.WithKeysOnly(), client.WithLimit(1)),
+			client.OpGet(s.layout.Expiring(path)),
+		).Commit()
+		if err != nil {
+			return "", err
+		}
+		head, marker := string(first(resp.Responses[0]).GetKey()), first(resp.Responses[1])
+		switch {
+		case head == dir:
+			return "", nil
+		case marker == nil:
+			return head, nil
+		}
+		if err := s.deleteLeftovers(ctx, path, marker); err != nil {
+			return "", err
+		}
+	}
+}
+
+// deleteLeftovers deletes the contents of an expired directory, and with the last of them its marker. It stops at a conflict. It goes
+// backwards, so that no key outlasts the directory key that shows it to be ours. It records a deletion only if there are contents.
+func (s *Store) deleteLeftovers(ctx context.Context, path string, marker *mvccpb.KeyValue) error {
+	c, err := s.survey(ctx, path)
+	if err != nil {
 		return err
 	}
-	ops := []client.Op{client.OpDelete(s.layout.Expiring(path))}
-	if len(left.Kvs) > 0 {
-		ops = append(ops, client.OpDelete(dir, end), client.OpPut(s.layout.Deletion(), v2layout.Encode(v2layout.Deletion{Action: Expire, Path: path})))
+	for left := c.ours; ; {
+		var p plan
+		p.when(absent(s.layout.Dir(path)), unchanged(marker))
+		if len(left) > 0 {
+			last := left[len(left)-1]
+			left = left[:len(left)-1]
+			p.when(last.unchanged())
+			p.do(client.OpDelete(last.key, client.WithRange(last.end)), s.recordDeletion(Expire, path))
+		}
+		if len(left) == 0 {
+			p.do(client.OpDelete(string(marker.Key)))
+		}
+		resp, err := s.client.Txn(ctx).If(p.ifs...).Then(p.then...).Commit()
+		if err != nil || !resp.Succeeded || len(left) == 0 {
+			return err
+		}
 	}
-	_, err = s.client.Txn(ctx).If(absent(dir)).Then(ops...).Commit()
-	return err
 }
