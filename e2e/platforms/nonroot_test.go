@@ -49,9 +49,11 @@ func TestDefaultImageBesideEtcdsData(t *testing.T) {
 	container = s.start(mount, quoin, "quoin", "--data-dir=/var/lib/etcd/default.etcd")
 	s.Expect(s.execUntilSuccess(container, "quoinctl", "get", "writer")).To(Equal("writer\netcd"))
 
-	container = s.start("--volume", s.volume()+":/var/lib/etcd", quoin)
+	// An empty volume is meant for the data, unless that has its own.
+	empty := "--volume=" + s.volume() + ":/var/lib/etcd"
+	s.Expect(s.fails(empty, quoin)).To(And(refusal, ContainSubstring("--data-dir=/var/lib/etcd ")))
+	container = s.start(empty, "--volume", s.volume()+":/var/lib/quoin", quoin)
 	s.execUntilSuccess(container, "quoinctl", "put", "writer", "quoin")
-	s.Expect(s.do("logs", container)).To(ContainSubstring("an empty volume is mounted at one of etcd's paths"))
 }
 
 // TestDefaultImageNamesItsUser runs everything that writes to a volume, with one that root owns.

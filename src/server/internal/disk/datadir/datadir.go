@@ -145,7 +145,6 @@ func (d *Dir) create() error {
 	if err := checkEmptyStart(d.Config); err != nil {
 		return err
 	}
-	d.warnAboutUnusedVolume()
 	if d.Config.Storage.ForceNewCluster {
 		d.Logger.Warn("--force-new-cluster has no effect because the data directory is empty; "+
 			"if the cluster had data, stop the member and correct --data-dir",

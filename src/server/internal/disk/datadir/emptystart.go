@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"go.uber.org/zap"
-
 	"quoin.dev/pkg/volumeroot"
 
 	"quoin.dev/server/config"
@@ -26,7 +24,8 @@ const etcdDirsVariable = "QUOIN_ETCD_DIRS"
 
 func etcdDirs() []string { return filepath.SplitList(os.Getenv(etcdDirsVariable)) }
 
-// checkEmptyStart returns an error if a member in the default image would start empty beside data that is probably its own.
+// checkEmptyStart returns an error if a member in the default image would start empty beside data that is probably its own, or
+// outside a volume that is probably meant for it.
 func checkEmptyStart(cfg *config.Config) error {
 	own, err := filepath.Abs(cfg.DataDir)
 	if err != nil || len(etcdDirs()) == 0 || hasMemberData(own) {
@@ -47,7 +46,7 @@ func checkEmptyStart(cfg *config.Config) error {
 			}
 		}
 	}
-	return nil
+	return checkUnusedVolume(own, mountPoints())
 }
 
 func refuseEmptyStart(own, finding, setting string) error {
@@ -98,18 +97,4 @@ func isUnreadable(dir string) bool {
 	_, listing := readSome(dir)
 	_, search := os.Stat(layout.MemberDir(dir))
 	return errors.Is(listing, fs.ErrPermission) || errors.Is(search, fs.ErrPermission)
-}
-
-// warnAboutUnusedVolume warns if a new volume was mounted for etcd. The data is then probably in the container, and is deleted with it.
-func (d *Dir) warnAboutUnusedVolume() {
-	own, err := filepath.Abs(d.Config.DataDir)
-	if err != nil {
-		return
-	}
-	for _, mount := range otherMounts(own) {
-		if entries, err := readSome(mount); err == nil && len(volumeroot.Foreign(entries)) == 0 {
-			d.Logger.Warn("an empty volume is mounted at one of etcd's paths, but the data directory is elsewhere; "+
-				"set --data-dir, or run the drop-in image", zap.String("volume", mount), zap.String("data-dir", own))
-		}
-	}
 }

@@ -77,3 +77,33 @@ func TestMemberWithDataIgnoresEtcdsDirectory(t *testing.T) {
 	t.Setenv("QUOIN_ETCD_DIRS", filepath.Join(root, "etcd"))
 	NewWithT(t).Expect(checkEmptyStart(cfg)).To(Succeed())
 }
+
+func TestEmptyVolumeAtEtcdsPath(t *testing.T) {
+	for name, c := range map[string]struct {
+		dataDir, created string
+		refused          bool
+	}{
+		"empty":                  {dataDir: "quoin/default.etcd", created: "etcd", refused: true},
+		"a new file system":      {dataDir: "quoin/default.etcd", created: "etcd/lost+found", refused: true},
+		"an empty directory":     {dataDir: "quoin/default.etcd", created: "etcd/data", refused: true},
+		"used for other things":  {dataDir: "quoin/default.etcd", created: "etcd/pki/ca"},
+		"it is the data's":       {dataDir: "etcd", created: "etcd"},
+		"it contains the data's": {dataDir: "etcd/default.etcd", created: "etcd"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := NewWithT(t)
+			root, cfg := machine(t, c.dataDir)
+			g.Expect(os.MkdirAll(filepath.Join(root, c.created), 0o700)).To(Succeed())
+			t.Setenv("QUOIN_ETCD_DIRS", filepath.Join(root, "etcd"))
+			_, err := Check(vfs.OS(), cfg)
+			if !c.refused {
+				g.Expect(err).NotTo(HaveOccurred())
+				return
+			}
+			refusal := MatchError(And(HavePrefix("member: refusing to start empty"), ContainSubstring("--data-dir="+filepath.Join(root, "etcd")+" ")))
+			g.Expect(err).To(refusal)
+			g.Expect(Open(Deps{Config: cfg, Logger: zap.NewNop(), FS: vfs.OS(), WALOptions: wal.Options{FS: vfs.OS()}})).Error().To(refusal)
+			g.Expect(cfg.MemberDir()).NotTo(BeADirectory())
+		})
+	}
+}
