@@ -94,7 +94,7 @@ func TestRestoredClusterBeginsTimeline(t *testing.T) {
 			if old := copies[0].Timeline; copies[1].Timeline != old[:len(old)-1]+"2" {
 				t.Fatalf("want two timelines of one cluster ID, got %+v", copies)
 			}
-			d.expectRestore(lab.Quoin, want)
+			d.expectRestore(lab.Quoin, want, "--timeline", copies[1].Timeline)
 			d.expectRestore(lab.Quoin, abandoned, "--timeline", copies[0].Timeline)
 		})
 	}
@@ -152,6 +152,7 @@ func TestWipeBehindProxyBeginsTimeline(t *testing.T) {
 	d.awaitVerified(2)
 	want := tool.awaitStored(s.put(5, 100))
 	tool.kill()
-	d.expectRestore(lab.Quoin, want)
-	d.expectRestore(lab.Quoin, abandoned, "--timeline", d.expectCopies(2)[0].Timeline)
+	copies := d.expectCopies(2)
+	d.expectRestore(lab.Quoin, want, "--timeline", copies[1].Timeline)
+	d.expectRestore(lab.Quoin, abandoned, "--timeline", copies[0].Timeline)
 }

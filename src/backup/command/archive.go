@@ -66,6 +66,8 @@ func defineTempDir(fs *pflag.FlagSet, to *string) {
 type selectionFlags struct {
 	archiveFlags
 	catalog.Selection
+	// newestWillDo accepts the newest timeline even if its cluster may have lost the data of an earlier one.
+	newestWillDo bool
 }
 
 func (f *selectionFlags) define(fs *pflag.FlagSet) {
@@ -95,7 +97,7 @@ func parseTime(text string) (time.Time, error) {
 	return time.Time{}, errors.New("specify a date, time and time zone, such as 2026-03-01T14:30:00Z or 2026-03-01T15:30+01:00")
 }
 
-// job resolves the selection.
+// job resolves the selection. If it is ambiguous, job lists the timelines.
 func (a *app) job(ctx context.Context, f *selectionFlags) (*rebuild.Job, catalog.Catalog, error) {
 	if f.Revision != 0 && !f.At.IsZero() {
 		return nil, nil, usagef("specify --at or --revision, not both")
@@ -105,17 +107,18 @@ func (a *app) job(ctx context.Context, f *selectionFlags) (*rebuild.Job, catalog
 		return nil, nil, err
 	}
 	p, err := rebuild.Resolve(ctx, arc, cat, f.Selection)
+	if err == nil && !f.newestWillDo {
+		err = cat.CheckEvident(f.Selection, p.Timeline)
+	}
+	if errors.Is(err, catalog.ErrAmbiguous) {
+		a.printTimelines(cat)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
 	agent.WarnOfWrongDates(a.log, p.Timeline)
 	if t := p.Timeline; !f.At.IsZero() && f.At.After(t.Reach(p.Copy).Time()) {
 		a.log.Warn("no increments cover the requested time, so the state may be older", zap.Int64("revision", p.Revision))
-	}
-	for _, t := range cat { // members that lost their data may have started empty, and been backed up
-		if f.Selection == (catalog.Selection{}) && t.Head().Last > p.Revision {
-			a.log.Warn("an earlier timeline has a higher revision; --timeline selects it", zap.Stringer("timeline", t.ID), zap.Int64("revision", t.Head().Last))
-		}
 	}
 	return a.jobFor(arc, p), cat, nil
 }

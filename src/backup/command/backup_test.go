@@ -107,7 +107,7 @@ func TestOtherContentBeginsATimeline(t *testing.T) {
 	s.expect(0, "", "once")
 	s.expect(0, "starting a new timeline", "once", "--endpoints", other.addr)
 	s.expect(0, "starting a new timeline", "once", "--endpoints", startMember(t).addr)
-	s.expect(0, "an earlier timeline has a higher revision", "check")
+	s.expect(0, "Checked revision 1 ", "check")
 	if l := s.list(); l[0].Timeline != l[1].Timeline || l[1].Timeline == l[2].Timeline {
 		t.Errorf("got %+v", l)
 	}

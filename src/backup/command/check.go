@@ -13,6 +13,7 @@ import (
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/backup/internal/rebuild"
 	"quoin.dev/backup/internal/workdir"
+	"quoin.dev/pkg/plain"
 )
 
 type checkFlags struct {
@@ -23,7 +24,7 @@ type checkFlags struct {
 }
 
 func (a *app) checkCommand() *cobra.Command {
-	var f checkFlags
+	f := checkFlags{selection: selectionFlags{newestWillDo: true}}
 	cmd := &cobra.Command{
 		Use:   "check --from URL",
 		Short: "Verify that a backup can be restored",
@@ -74,7 +75,7 @@ func (a *app) check(ctx context.Context, f *checkFlags, j *rebuild.Job) error {
 	if v.Error != "" {
 		return errors.New(v.Error)
 	}
-	fmt.Fprintf(a.Stdout, "Checked %s: %s.\n", describe(j), (&verification{Compared: v.Compared}).outcome())
+	plain.Fprintf(a.Stdout, "Checked %s: %s.\n", describe(j), (&verification{Compared: v.Compared}).outcome())
 	return nil
 }
 
@@ -102,7 +103,7 @@ func (a *app) checkAll(ctx context.Context, f *checkFlags) error {
 			}
 			if err != nil && !errors.Is(err, rebuild.ErrExpired) {
 				failed++
-				fmt.Fprintf(a.Stdout, "FAILED %s: %v\n", c.ID(), err)
+				plain.Fprintf(a.Stdout, "FAILED %s: %v\n", c.ID(), err)
 			}
 		}
 	}

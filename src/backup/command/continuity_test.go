@@ -60,11 +60,12 @@ func (s *site) expectOnly(existed []string, args ...string) {
 	}
 }
 
-// awaitNewest waits until the last of the states is restored by default. Meanwhile a restore may fail, but not invent a state.
+// awaitNewest waits until the newest timeline restores the last of the states. Meanwhile a restore may fail, but not invent a state.
 func (s *site) awaitNewest(existed []string, args ...string) {
 	s.t.Helper()
 	testwait.For(s.t, "the newest state", func() bool {
-		got, ok := s.fetched(args...)
+		copies := s.list()
+		got, ok := s.fetched(append(args, "--timeline", copies[len(copies)-1].Timeline)...)
 		if ok && !slices.Contains(existed, got) {
 			s.t.Fatalf("the newest state never existed:\n%s", got)
 		}

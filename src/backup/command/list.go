@@ -14,6 +14,7 @@ import (
 	"quoin.dev/backup/internal/archive"
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/pkg/human"
+	"quoin.dev/pkg/plain"
 )
 
 // listed is a full copy in the output of list. Every revision from Revision to LastRevision can be restored from it.
@@ -114,7 +115,7 @@ func (a *app) listCommand() *cobra.Command {
 			a.printTable(rows)
 			unlisted, err := arc.Unlisted(cmd.Context(), cat)
 			for _, o := range unlisted {
-				fmt.Fprintf(a.Stdout, "%s (%s) has no manifest. It is either in progress or left over from an interrupted copy; --keep will not delete it.\n",
+				plain.Fprintf(a.Stdout, "%s (%s) has no manifest. It is either in progress or left over from an interrupted copy; --keep will not delete it.\n",
 					o.Name, human.Bytes(uint64(o.Bytes)))
 			}
 			return err
@@ -136,25 +137,38 @@ func (a *app) printTable(rows []listed) {
 	}
 	for i, r := range rows {
 		if i == 0 || heading(r) != heading(rows[i-1]) {
-			fmt.Fprintf(w, "%s\nCOPY\tTIME\tREVISION\tKEYS\tSIZE\tLAST VERIFICATION\n", heading(r))
+			plain.Fprintf(w, "%s\nCOPY\tTIME\tREVISION\tKEYS\tSIZE\tLAST VERIFICATION\n", heading(r))
 		}
 		verified := r.Verification.outcome()
 		if r.Verification != nil {
 			verified = r.Verification.Time.Format(time.RFC3339) + " " + verified
 		}
-		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%s\t%s\n", r.ID, formatTime(r.Time), r.Revision, r.Keys, human.Bytes(uint64(r.Bytes)), verified)
+		plain.Fprintf(w, "%s\t%s\t%d\t%d\t%s\t%s\n", r.ID, formatTime(r.Time), r.Revision, r.Keys, human.Bytes(uint64(r.Bytes)), verified)
 		if r.LastRevision == r.Revision {
 			continue
 		}
 		if i+1 < len(rows) && rows[i+1].Timeline == r.Timeline && rows[i+1].Revision <= r.LastRevision {
 			r.LastTime, r.LastRevision = rows[i+1].Time, rows[i+1].Revision
 		}
-		fmt.Fprintf(w, "  increments up to\t%s\t%d\t\t\t\n", formatTime(r.LastTime), r.LastRevision)
+		plain.Fprintf(w, "  increments up to\t%s\t%d\t\t\t\n", formatTime(r.LastTime), r.LastRevision)
 	}
 	for _, r := range rows {
 		if r.Verification != nil && r.Verification.Error != "" {
-			fmt.Fprintf(w, "%s: %s\n", r.ID, r.Verification.Error)
+			plain.Fprintf(w, "%s: %s\n", r.ID, r.Verification.Error)
 		}
+	}
+}
+
+// printTimelines shows what an operator needs to choose a timeline, oldest first.
+func (a *app) printTimelines(cat catalog.Catalog) {
+	cat = slices.DeleteFunc(slices.Clone(cat), func(t *catalog.Timeline) bool { return len(t.Copies) == 0 })
+	slices.SortFunc(cat, func(x, y *catalog.Timeline) int { return cmp.Compare(x.Head().UnixMilli, y.Head().UnixMilli) })
+	w := tabwriter.NewWriter(a.Stderr, 0, 0, 2, ' ', 0)
+	defer w.Flush()
+	plain.Fprintf(w, "TIMELINE\tFROM\tTO\tLAST REVISION\tKEYS IN LAST COPY\n")
+	for _, t := range cat {
+		first, last, head := t.Copies[0], t.Copies[len(t.Copies)-1], t.Head()
+		plain.Fprintf(w, "%s\t%s\t%s\t%d\t%d\n", t.ID, formatTime(first.Time()), formatTime(head.Time()), head.Last, last.KeyCount)
 	}
 }
 

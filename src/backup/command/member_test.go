@@ -34,16 +34,17 @@ type fakeMember struct {
 	addr string
 
 	cutSnapshot, wrongHash, wrongEvents atomic.Bool
-	damagedSnapshot                     atomic.Bool  // its pages fail their checksums, but its SHA-256 is right
-	crashAt                             atomic.Int64 // watches break within this revision
-	leaderless                          atomic.Bool  // linearizable reads fail
-	stalled                             atomic.Bool  // listing the alarms fails
-	lostRevisions                       atomic.Int64 // reads are this far ahead of the snapshot
-	reportedBytes, quotaBytes           atomic.Int64 // in its status
-	delivered                           atomic.Int64 // the last revision that a watch has sent
-	txns                                atomic.Int64 // how many have arrived
-	password                            atomic.Value // of the user root
-	logins                              atomic.Int64 // how many have succeeded
+	damagedSnapshot                     atomic.Bool   // its pages fail their checksums, but its SHA-256 is right
+	crashAt                             atomic.Int64  // watches break within this revision
+	leaderless                          atomic.Bool   // linearizable reads fail
+	stalled                             atomic.Bool   // listing the alarms fails
+	lostRevisions                       atomic.Int64  // reads are this far ahead of the snapshot
+	reportedBytes, quotaBytes           atomic.Int64  // in its status
+	raftIndex                           atomic.Uint64 // in its status
+	delivered                           atomic.Int64  // the last revision that a watch has sent
+	txns                                atomic.Int64  // how many have arrived
+	password                            atomic.Value  // of the user root
+	logins                              atomic.Int64  // how many have succeeded
 
 	mu     sync.Mutex // guards writes and the fields below
 	db     *backend.Backend
@@ -216,7 +217,7 @@ func (*fakeMember) LeaseTimeToLive(_ context.Context, r *pb.LeaseTimeToLiveReque
 }
 
 func (m *fakeMember) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, error) {
-	return &pb.StatusResponse{DbSize: m.reportedBytes.Load(), DbSizeQuota: m.quotaBytes.Load()}, nil
+	return &pb.StatusResponse{DbSize: m.reportedBytes.Load(), DbSizeQuota: m.quotaBytes.Load(), RaftIndex: m.raftIndex.Load()}, nil
 }
 
 func (m *fakeMember) Alarm(context.Context, *pb.AlarmRequest) (*pb.AlarmResponse, error) {

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/backup/internal/rebuild"
+	"quoin.dev/pkg/plain"
 	"quoin.dev/storage/restore"
 )
 
@@ -29,6 +30,7 @@ func (a *app) restoreCommand() *cobra.Command {
 		Short: "Restore a backup to a new data directory",
 		Long: "Restores a backup, by default the newest state, to the data directory of a member of a new cluster. It never overwrites data.\n" +
 			"Run it for every member. Members that were restored to different states get different cluster IDs, and cannot form a cluster.\n\n" +
+			"If the backed-up cluster may have started empty after an earlier one, the restore lists the timelines and asks for --timeline.\n\n" +
 			"The restore raises the revision and marks all earlier ones compacted, so that clients with caches notice and re-list.\n\n" +
 			"If the cluster still has a quorum, do not restore a member: remove it and add it again.",
 		Example: examples("restore --from s3://backups/prod --data-dir /var/lib/etcd",
@@ -53,13 +55,13 @@ func (a *app) restoreCommand() *cobra.Command {
 			if err := j.Restore(cmd.Context(), o); err != nil {
 				return err
 			}
-			fmt.Fprintf(a.Stdout, "Restored %s to %s.\n", describe(j), o.DataDir)
+			plain.Fprintf(a.Stdout, "Restored %s to %s.\n", describe(j), o.DataDir)
 			a.printCompaction(j)
 			if o.BumpRevision > 0 {
-				fmt.Fprintf(a.Stdout, "The cluster starts at revision %d; earlier ones are compacted.\n", uint64(j.Plan.Revision)+o.BumpRevision)
+				plain.Fprintf(a.Stdout, "The cluster starts at revision %d; earlier ones are compacted.\n", uint64(j.Plan.Revision)+o.BumpRevision)
 			}
 			if len(members) > len(o.PeerURLs) {
-				fmt.Fprintf(a.Stdout, "Restore the other members with: --copy %s --revision %d --bump-revision %d\n", j.Plan.Copy.ID(), j.Plan.Revision, o.BumpRevision)
+				plain.Fprintf(a.Stdout, "Restore the other members with: --copy %s --revision %d --bump-revision %d\n", j.Plan.Copy.ID(), j.Plan.Revision, o.BumpRevision)
 			}
 			return nil
 		},
@@ -93,7 +95,7 @@ func (a *app) fetchCommand() *cobra.Command {
 			if err := j.Fetch(cmd.Context(), args[0]); err != nil {
 				return err
 			}
-			fmt.Fprintf(a.Stdout, "Wrote %s to %s.\n", describe(j), args[0])
+			plain.Fprintf(a.Stdout, "Wrote %s to %s.\n", describe(j), args[0])
 			a.printCompaction(j)
 			return nil
 		},
@@ -104,7 +106,7 @@ func (a *app) fetchCommand() *cobra.Command {
 
 func (a *app) printCompaction(j *rebuild.Job) {
 	if j.Result.Compacted > 0 {
-		fmt.Fprintf(a.Stdout, "Revisions before %d are compacted, so that the database fits the cluster's quota.\n", j.Result.Compacted)
+		plain.Fprintf(a.Stdout, "Revisions before %d are compacted, so that the database fits the cluster's quota.\n", j.Result.Compacted)
 	}
 }
 

@@ -33,6 +33,9 @@ type Plan struct {
 // ErrEmpty means that a destination has no full copy.
 var ErrEmpty = errors.New("found no full copy: check the URL, or create one with `quoin-backup once`")
 
+// ErrAmbiguous means that a selection may mean more than one timeline.
+var ErrAmbiguous = errors.New("choose a timeline with --timeline")
+
 const seeList = "`quoin-backup list` shows what can be restored"
 
 // Plan resolves a selection. It never falls back to an older state than the selected one. For At, it stops at the last increment
@@ -111,8 +114,8 @@ func (c Catalog) choose(s Selection) (*Timeline, error) {
 	for _, t := range fitting {
 		names = append(names, t.ID.String())
 	}
-	return nil, fmt.Errorf("the timelines %s overlap, because a cluster was restored or several share the destination: choose one with --timeline; %s",
-		strings.Join(names, " and "), seeList)
+	return nil, fmt.Errorf("the timelines %s overlap, because a cluster was restored or several share the destination: %w",
+		strings.Join(names, " and "), ErrAmbiguous)
 }
 
 // withoutPredecessors removes the timelines that are known to have stopped before another one began. At least one remains.
