@@ -30,7 +30,7 @@ func TestDefaultsFitProduction(t *testing.T) {
 	t.Parallel()
 	o := render(t, "")
 	want := []string{
-		"ConfigMap/quoin-cluster", testPod, "PodDisruptionBudget/quoin", "Service/quoin", "Service/quoin-headless", "ServiceAccount/quoin", members,
+		"ConfigMap/quoin-cluster", "NetworkPolicy/quoin", testPod, "PodDisruptionBudget/quoin", "Service/quoin", "Service/quoin-headless", "ServiceAccount/quoin", members,
 	}
 	if got := slices.Sorted(maps.Keys(o)); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
@@ -66,7 +66,7 @@ func TestOnlyTheSizeChangesWhenScaling(t *testing.T) {
 // Argo CD and `helm template` have no cluster to look at, and need the same output each time.
 func TestTemplatesDependOnlyOnValues(t *testing.T) {
 	impure := regexp.MustCompile(`\{\{[^}]*\b(lookup|IsInstall|IsUpgrade|Revision|Capabilities|now|rand[A-Z]\w*|gen[A-Z]\w*|uuidv4|tpl)\b`)
-	allowed := map[string][]string{"_mesh.tpl": {"Capabilities"}, "_upgrade.tpl": {"IsUpgrade", "lookup"}}
+	allowed := map[string][]string{"_mesh.tpl": {"Capabilities"}, "_policies.tpl": {"lookup"}, "_upgrade.tpl": {"IsUpgrade", "lookup"}}
 	err := filepath.WalkDir(filepath.Join(chart, "templates"), func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() {
 			for _, found := range impure.FindAllStringSubmatch(read(t, path), -1) {

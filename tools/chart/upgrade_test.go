@@ -21,6 +21,7 @@ type live struct {
 	annotations string         // of the StatefulSet, as YAML
 	unobserved  bool           // the controller has not seen the last change
 	pods        map[int]string // as YAML, by ordinal; "" is a missing pod
+	policies    string         // the namespace's NetworkPolicies, as the items of a YAML list
 }
 
 // livePod returns a pod as YAML.
@@ -36,7 +37,9 @@ func discovery() map[string]string {
 		"/api":     "versions: [v1]",
 		"/apis": `groups:
 - {name: apps, versions: [{groupVersion: apps/v1, version: v1}]}
-- {name: policy, versions: [{groupVersion: policy/v1, version: v1}]}`,
+- {name: policy, versions: [{groupVersion: policy/v1, version: v1}]}
+- {name: networking.k8s.io, versions: [{groupVersion: networking.k8s.io/v1, version: v1}]}`,
+		"/apis/networking.k8s.io/v1": "{groupVersion: networking.k8s.io/v1, resources: [{name: networkpolicies, kind: NetworkPolicy, namespaced: true}]}",
 	}
 	for path, kinds := range map[string][]string{
 		"/api/v1": {"Pod", "Service", "ServiceAccount", "ConfigMap"}, "/apis/apps/v1": {"StatefulSet"}, "/apis/policy/v1": {"PodDisruptionBudget"},
@@ -63,6 +66,8 @@ metadata: {name: quoin, generation: %d, annotations: {%s}},
 spec: {replicas: %d, template: {spec: {containers: [{env: [{name: ETCD_LISTEN_PEER_URLS, value: "http://0.0.0.0:2380"}]}]}}},
 status: {observedGeneration: 1, updateRevision: new, replicas: %d, readyReplicas: %d}}`,
 		generation, l.annotations, l.replicas, l.replicas+l.leaving, l.replicas-len(l.pods))
+	documents["/apis/networking.k8s.io/v1/namespaces/prod/networkpolicies"] =
+		"{apiVersion: networking.k8s.io/v1, kind: NetworkPolicyList, items: [" + l.policies + "]}"
 	if l.uninstalled {
 		delete(documents, statefulSet)
 	}

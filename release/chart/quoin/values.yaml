@@ -153,7 +153,7 @@ restore:
   from: ""
   # A time with its zone, such as "2026-03-01T14:30:00Z". Empty means the newest state.
   at: ""
-  # A timeline from `quoin-backup list`. Empty means the newest.
+  # A timeline from `quoin-backup list`. Empty means the newest, unless its cluster may have started empty: then the restore fails.
   timeline: ""
 
 # Members serve metrics on port 2381, and backups on port 2382, without TLS.
@@ -178,8 +178,11 @@ monitoring:
       grafana_dashboard: "1"
     annotations: {}
 
-# Restricts incoming connections. Only members may reach the peer port.
+# Restricts incoming connections, if the cluster's network plugin enforces NetworkPolicies.
 networkPolicy:
+  # Who may reach the peer port besides the members, such as a standby, as the `from` of an ingress rule. This port is always restricted.
+  peers: []
+  # Restricts the client and metrics ports too.
   enabled: false
   # Who may reach the client port, as the `from` of an ingress rule. The release's own pods always may.
   clients:

@@ -57,6 +57,7 @@ monitoring:
   dashboards: {enabled: true, labels: {grafana_dashboard: "2"}, annotations: {folder: Storage}}
 networkPolicy:
   enabled: true
+  peers: [{ipBlock: {cidr: 10.1.0.4/32}}]
   clients: [{namespaceSelector: {matchLabels: {team: shop}}}]
   monitoring: [{namespaceSelector: {matchLabels: {team: monitoring}}}]
 podDisruptionBudget: {enabled: true, maxUnavailable: 2}

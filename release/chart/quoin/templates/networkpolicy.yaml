@@ -1,5 +1,4 @@
 {{- /* A rule without `from` allows everything, so an empty list omits its rule. */ -}}
-{{- if .Values.networkPolicy.enabled -}}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 {{ include "quoin.metadata" (dict "root" .) }}
@@ -14,6 +13,10 @@ spec:
         - podSelector:
             matchLabels:
               {{- include "quoin.selector" (list . "etcd") | nindent 14 }}
+        {{- with .Values.networkPolicy.peers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+    {{- if .Values.networkPolicy.enabled }}
     - ports: [{port: 2379}]
       from:
         - podSelector:
@@ -27,7 +30,12 @@ spec:
       from:
         {{- toYaml . | nindent 8 }}
     {{- end }}
-{{- if .Values.backup.to }}
+    {{- else }}
+    {{- include "quoin.checkOtherPolicies" . }}
+    {{- /* The ranges are for sidecars. Some network plugins ignore endPort, so the members' own ports are listed too. */}}
+    - ports: [{port: 2379}, {port: 2381}, {port: 1, endPort: 2378}, {port: 2382, endPort: 65535}, {protocol: UDP}]
+    {{- end }}
+{{- if and .Values.networkPolicy.enabled .Values.backup.to }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -43,5 +51,4 @@ spec:
       from:
         {{- toYaml . | nindent 8 }}
   {{- end }}
-{{- end }}
 {{- end }}
