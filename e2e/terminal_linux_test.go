@@ -9,6 +9,7 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	"github.com/onsi/gomega/gbytes"
 	"golang.org/x/sys/unix"
 
 	"quoin.dev/quoin/e2e/cluster"
@@ -51,4 +52,17 @@ var _ = Describe("a password on a terminal", func() {
 		Expect(cmd.Wait()).To(MatchError(ContainSubstring("exit status")), "it ends with an error of its own")
 		Expect(echoes()).To(BeTrue())
 	})
+})
+
+var _ = It("keys and values on a terminal stay text", func() {
+	quoinctl, err := cluster.Build("quoin.dev/ctl/cmd/quoinctl")
+	Expect(err).NotTo(HaveOccurred())
+	c := start(cluster.Options{Members: 1})
+	Expect(connect(c).Put(within(time.Minute), "k\x1b[31m\nx", "one\a\ntwo")).Error().NotTo(HaveOccurred())
+	user, program := terminal()
+	cmd := exec.CommandContext(within(time.Minute), quoinctl, "get", "k", "--prefix", "--endpoints", c.Endpoints()[0])
+	cmd.Stdout = program
+	Expect(cmd.Run()).To(Succeed())
+	shown := gbytes.BufferReader(user)
+	Eventually(shown.Contents).Should(BeEquivalentTo(`k\x1b[31m\nx` + "\r\n" + `one\a` + "\r\ntwo\r\n"))
 })

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"strings"
@@ -21,6 +22,7 @@ import (
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/backup/internal/workdir"
 	"quoin.dev/pkg/human"
+	"quoin.dev/pkg/plain"
 )
 
 // backupFlags are the flags that run and once share.
@@ -123,13 +125,13 @@ func (a *app) serveMetrics(addr string, registry *prometheus.Registry, ready fun
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
-	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
 		if err := ready(); err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
 		}
-		fmt.Fprintln(w, "ok")
+		_, _ = io.WriteString(w, "ok\n")
 	})
 	server := &http.Server{Handler: mux, ReadTimeout: time.Minute, WriteTimeout: time.Minute}
 	go func() { _ = server.Serve(l) }() // it ends with Close
@@ -152,7 +154,7 @@ func (a *app) onceCommand() *cobra.Command {
 			}
 			c, err := f.agent.Once(cmd.Context(), verify)
 			if c != nil {
-				fmt.Fprintf(a.Stdout, "Stored full copy %s: revision %d, %s, %s.\nVerification: %s.\n",
+				plain.Fprintf(a.Stdout, "Stored full copy %s: revision %d, %s, %s.\nVerification: %s.\n",
 					c.ID(), c.Last, count(c.KeyCount, "key"), human.Bytes(uint64(c.Bytes)), lastVerification(c).outcome())
 			}
 			return err

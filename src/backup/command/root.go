@@ -18,6 +18,7 @@ import (
 	"quoin.dev/api/version"
 	"quoin.dev/backup/internal/keyring"
 	"quoin.dev/pkg/errwriter"
+	"quoin.dev/pkg/plain"
 	"quoin.dev/pkg/vfs"
 )
 
@@ -50,14 +51,14 @@ func Run(ctx context.Context, p Process) int {
 	root.SetErr(p.Stderr)
 	cmd, err := root.ExecuteContextC(ctx)
 	if _, usage := errors.AsType[usageError](err); usage || (err != nil && !a.parsed) {
-		fmt.Fprintf(p.Stderr, "Error: %v\nRun '%s --help' for usage.\n", err, cmd.CommandPath())
+		plain.Fprintf(p.Stderr, "Error: %v\nRun '%s --help' for usage.\n", plain.Block(err.Error()), cmd.CommandPath())
 		return 2
 	}
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		err = fmt.Errorf("interrupted: %w", err)
 	}
 	if err = errors.Join(err, out.Err()); err != nil {
-		fmt.Fprintf(p.Stderr, "Error: %s\n", strings.ReplaceAll(vfs.ExplainAccess(err).Error(), "\n", "; "))
+		plain.Fprintf(p.Stderr, "Error: %s\n", plain.Error(vfs.ExplainAccess(err).Error()))
 		return 1
 	}
 	return 0
@@ -92,7 +93,7 @@ func (a *app) rootCommand(name string) *cobra.Command {
 	root.AddCommand(a.runCommand(), a.onceCommand(), a.listCommand(), a.checkCommand(), a.restoreCommand(), a.fetchCommand(), a.keygenCommand(),
 		&cobra.Command{
 			Use: "version", Short: "Print the version", Example: examples("version"), Args: cobra.NoArgs,
-			Run: func(*cobra.Command, []string) { fmt.Fprintf(a.Stdout, "%s version: %s\n", program, version.Product) },
+			Run: func(*cobra.Command, []string) { plain.Fprintf(a.Stdout, "%s version: %s\n", program, version.Product) },
 		})
 	root.SetOut(a.Stdout) // the completion command remembers it
 	root.InitDefaultCompletionCmd()
@@ -113,7 +114,7 @@ func (a *app) keygenCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(a.Stdout, "Public key:  %s\nFingerprint: %s\nKeep a copy of %s outside the cluster and the destination.\n",
+			plain.Fprintf(a.Stdout, "Public key:  %s\nFingerprint: %s\nKeep a copy of %s outside the cluster and the destination.\n",
 				public, keyring.Fingerprint(public), args[0])
 			return nil
 		},
@@ -131,7 +132,7 @@ func newLogger(w io.Writer) *zap.Logger {
 	cfg.EncodeDuration = func(d time.Duration, out zapcore.PrimitiveArrayEncoder) {
 		out.AppendString(d.Round(time.Millisecond).String())
 	}
-	return zap.New(zapcore.NewCore(zapcore.NewConsoleEncoder(cfg), zapcore.Lock(zapcore.AddSync(w)), zapcore.InfoLevel))
+	return zap.New(zapcore.NewCore(zapcore.NewConsoleEncoder(cfg), zapcore.Lock(zapcore.AddSync(plain.Writer{To: w})), zapcore.InfoLevel))
 }
 
 // formatTime keeps the milliseconds, so that a printed time selects the same state when it is given to --at.

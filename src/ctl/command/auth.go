@@ -3,7 +3,6 @@ package command
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -11,6 +10,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/ctl/permission"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/plain"
 )
 
 func (a *app) authCommand() *cobra.Command {
@@ -38,7 +38,7 @@ func (a *app) authEnableCommand() *cobra.Command {
 				if err := enableAuth(ctx, c); err != nil {
 					return failed(err)
 				}
-				fmt.Fprintln(a.Stdout, "Authentication Enabled")
+				plain.Fprintln(a.Stdout, "Authentication Enabled")
 				return nil
 			})
 		},
@@ -78,7 +78,7 @@ func (a *app) authDisableCommand() *cobra.Command {
 				if _, err := c.AuthDisable(ctx); err != nil {
 					return failed(err)
 				}
-				fmt.Fprintln(a.Stdout, "Authentication Disabled")
+				plain.Fprintln(a.Stdout, "Authentication Disabled")
 				return nil
 			})
 		},

@@ -14,6 +14,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/check"
+	"quoin.dev/pkg/plain"
 )
 
 // The duration of `check perf` and the thresholds that a cluster must meet to pass.
@@ -153,32 +154,32 @@ func (e *cleanUpError) Error() string { return e.err.Error() }
 func (e *cleanUpError) Unwrap() error { return e.err }
 
 func (r *checkRun) compact(revision int64) error {
-	fmt.Fprintf(r.Stdout, "Compacting with revision %d\n", revision)
+	plain.Fprintf(r.Stdout, "Compacting with revision %d\n", revision)
 	ctx, cancel := r.cleanUpContext()
 	defer cancel()
 	if _, err := r.c.Compact(ctx, revision, client.WithCompactPhysical()); err != nil {
 		return err
 	}
-	fmt.Fprintf(r.Stdout, "Compacted with revision %d\n", revision)
+	plain.Fprintf(r.Stdout, "Compacted with revision %d\n", revision)
 	return nil
 }
 
 func (r *checkRun) defragment(endpoint string) error {
-	fmt.Fprintf(r.Stdout, "Defragmenting %q\n", endpoint)
+	plain.Fprintf(r.Stdout, "Defragmenting %q\n", endpoint)
 	ctx, cancel := r.cleanUpContext()
 	defer cancel()
 	if _, err := r.c.Defragment(ctx, endpoint); err != nil {
 		return err
 	}
-	fmt.Fprintf(r.Stdout, "Defragmented %q\n", endpoint)
+	plain.Fprintf(r.Stdout, "Defragmented %q\n", endpoint)
 	return nil
 }
 
 // printErrors prints the errors of the failed puts.
 func (r *checkRun) printErrors(o check.Outcome) {
-	fmt.Fprintln(r.Stdout, "FAIL: too many errors")
+	plain.Fprintln(r.Stdout, "FAIL: too many errors")
 	for _, text := range slices.Sorted(maps.Keys(o.Errors)) {
-		fmt.Fprintf(r.Stdout, "FAIL: ERROR(%s) -> %d\n", text, o.Errors[text])
+		plain.Fprintf(r.Stdout, "FAIL: ERROR(%s) -> %d\n", text, o.Errors[text])
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"quoin.dev/ctl/check"
 	"quoin.dev/ctl/progress"
+	"quoin.dev/pkg/plain"
 )
 
 // dataKeyBytes is the size of each value, and of each key without its prefix.
@@ -56,7 +57,7 @@ func (r *checkRun) dataScale(load dataLoad) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(r.Stdout, "Start data scale check for work load [%d key-value pairs, %d bytes per key-value, %d concurrent clients].\n",
+	plain.Fprintf(r.Stdout, "Start data scale check for work load [%d key-value pairs, %d bytes per key-value, %d concurrent clients].\n",
 		load.keys, 2*dataKeyBytes, load.clients)
 	ctx, cancel := r.Interruptible(r.ctx)
 	defer cancel()
@@ -81,7 +82,7 @@ func (r *checkRun) dataScale(load dataLoad) error {
 		r.printErrors(o)
 		return exit(failure, nil)
 	}
-	fmt.Fprintf(r.Stdout, "PASS: Approximate system memory used : %.2f MB.\n", float64(after-before)/(1<<20))
+	plain.Fprintf(r.Stdout, "PASS: Approximate system memory used : %.2f MB.\n", float64(after-before)/(1<<20))
 	return nil
 }
 
@@ -91,7 +92,7 @@ func (r *checkRun) memory(when string) (int64, error) {
 	defer cancel()
 	bytes, err := check.ResidentMemory(ctx, r.cfg.Endpoints[0], r.cfg.TLS)
 	if err != nil {
-		fmt.Fprintf(r.Stdout, "%v\nFAIL: Could not read process_resident_memory_bytes %s the put operations.\n", err, when)
+		plain.Fprintf(r.Stdout, "%v\nFAIL: Could not read process_resident_memory_bytes %s the put operations.\n", err, when)
 		return 0, exit(failure, nil)
 	}
 	return bytes, nil

@@ -11,6 +11,7 @@ import (
 
 	"quoin.dev/ctl/check"
 	"quoin.dev/ctl/progress"
+	"quoin.dev/pkg/plain"
 )
 
 // perfLoad is the number of clients and their combined rate in puts per second.
@@ -72,16 +73,16 @@ func (r *checkRun) reportPerf(ctx context.Context, o check.Outcome, rate float64
 	passed := true
 	say := func(ok bool, good, bad string, value any) {
 		if passed = passed && ok; ok {
-			fmt.Fprintf(r.Stdout, "PASS: "+good+"\n", value)
+			plain.Fprintf(r.Stdout, "PASS: "+good+"\n", value)
 		} else {
-			fmt.Fprintf(r.Stdout, bad+"\n", value)
+			plain.Fprintf(r.Stdout, bad+"\n", value)
 		}
 	}
 	var notDeleted *cleanUpError
 	switch {
 	case errors.As(cleanUpErr, &notDeleted):
 		passed = false
-		fmt.Fprintf(r.Stdout, "FAIL: Cleanup failed during key deletion: ERROR(%v)\n", cleanUpErr)
+		plain.Fprintf(r.Stdout, "FAIL: Cleanup failed during key deletion: ERROR(%v)\n", cleanUpErr)
 	case cleanUpErr != nil:
 		return failed(cleanUpErr)
 	}
@@ -97,9 +98,9 @@ func (r *checkRun) reportPerf(ctx context.Context, o check.Outcome, rate float64
 	say(o.Slowest <= perfMaxLatency, "Slowest request took %fs", "Slowest request took too long: %fs", o.Slowest.Seconds())
 	say(!(o.Stddev > perfMaxStddev), "Stddev is %fs", "Stddev too high: %fs", o.Stddev)
 	if !passed {
-		fmt.Fprintln(r.Stdout, "FAIL")
+		plain.Fprintln(r.Stdout, "FAIL")
 		return exit(failure, nil)
 	}
-	fmt.Fprintln(r.Stdout, "PASS")
+	plain.Fprintln(r.Stdout, "PASS")
 	return nil
 }

@@ -1,13 +1,13 @@
 package command
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"quoin.dev/client"
+	"quoin.dev/pkg/plain"
 )
 
 func (a *app) compactionCommand() *cobra.Command {
@@ -60,6 +60,6 @@ func (a *app) compact(cmd *cobra.Command, revision string, physical bool) error 
 	if _, err := c.Compact(ctx, rev, opts...); err != nil {
 		return failed(err)
 	}
-	fmt.Fprintln(a.Stdout, "compacted revision", rev)
+	plain.Fprintln(a.Stdout, "compacted revision", rev)
 	return nil
 }

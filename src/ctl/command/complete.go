@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/admin"
+	"quoin.dev/pkg/plain"
 )
 
 // completionTimeout limits how long a shell waits for completions.
@@ -42,7 +44,8 @@ func (a *app) complete(arguments ...suggestFunc) cobra.CompletionFunc {
 		if err != nil {
 			return nil, none
 		}
-		return list, none
+		// The shell would show an escaped value, but not pass on the real one.
+		return slices.DeleteFunc(list, func(c cobra.Completion) bool { return plain.Lines(c) != c || strings.Contains(c, "\n") }), none
 	}
 }
 
@@ -51,7 +54,7 @@ func (f *globalFlags) promptsForPassword() bool {
 	return f.lacksPassword() && f.passwordFile == ""
 }
 
-// completeMember suggests the names of the members that match filter. It suggests an ID if the name is missing or ambiguous, or if
+// completeMember suggests the names of the members that match filter. It suggests an ID if the name is missing, ambiguous or unprintable, or if
 // the user has started to type that ID.
 func (a *app) completeMember(filter func(*client.Member) bool) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
@@ -61,10 +64,10 @@ func (a *app) completeMember(filter func(*client.Member) bool) cobra.CompletionF
 				id, named := fmt.Sprintf("%x", m.ID), admin.Match(resp.Members, m.Name)
 				switch {
 				case !filter(m):
-				case len(named) == 1 && named[0] == m && strings.HasPrefix(m.Name, typed):
+				case len(named) == 1 && named[0] == m && plain.Line(m.Name) == m.Name && strings.HasPrefix(m.Name, typed):
 					list = append(list, cobra.CompletionWithDesc(m.Name, id))
 				case strings.HasPrefix(id, typed):
-					list = append(list, cobra.CompletionWithDesc(id, cmp.Or(m.Name, "unstarted")))
+					list = append(list, cobra.CompletionWithDesc(id, cmp.Or(plain.Line(m.Name), "unstarted")))
 				}
 			}
 			return list, err

@@ -28,7 +28,7 @@ func (a *app) setup(cmd *cobra.Command, valueOnly bool) (printer.Printer, error)
 		}
 	}
 	out, err := printer.New(a.flags.writeOut, a.Stdout,
-		printer.Options{Hex: a.flags.hex, ValueOnly: valueOnly, Err: a.Stderr})
+		printer.Options{Hex: a.flags.hex, ValueOnly: valueOnly, Terminal: isTerminal(a.rawStdout), Err: a.Stderr})
 	if err != nil && !cmd.InheritedFlags().Changed("write-out") {
 		err = fmt.Errorf("%w: ETCDCTL_WRITE_OUT=%s", err, a.flags.writeOut)
 	}

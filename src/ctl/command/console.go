@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/ctl/internal/console"
+	"quoin.dev/pkg/plain"
 )
 
 type consoleFlags struct {
@@ -78,7 +79,7 @@ func (a *app) console(f consoleFlags) error {
 	}
 	for enter := a.enterPressed(ctx); ; {
 		code := c.NewCode()
-		fmt.Fprintf(a.Stdout, "Open http://%s/#code=%s\nor enter this code on the page: %s\n"+
+		plain.Fprintf(a.Stdout, "Open http://%s/#code=%s\nor enter this code on the page: %s\n"+
 			"The code is valid once, for %.0f minutes. Press Enter for a new code, or Ctrl-C to quit.\n",
 			f.Host, code, code, console.CodeLifetime.Minutes())
 		select {

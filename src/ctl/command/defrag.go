@@ -9,6 +9,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/progress"
+	"quoin.dev/pkg/plain"
 )
 
 func (a *app) defragCommand() *cobra.Command {
@@ -54,11 +55,11 @@ func (t *target) defrag() error {
 		took := time.Since(start)
 		line.Stop()
 		if err != nil {
-			fmt.Fprintf(t.app.Stderr, "Failed to defragment etcd member[%s]. took %s. (%s)\n", ep, took, t.app.explain(requestError(err), ep))
+			plain.Fprintf(t.app.Stderr, "Failed to defragment etcd member[%s]. took %s. (%s)\n", ep, took, t.app.explain(requestError(err), ep))
 			complete = false
 			continue
 		}
-		fmt.Fprintf(t.app.Stdout, "Finished defragmenting etcd member[%s]. took %s\n", ep, took)
+		plain.Fprintf(t.app.Stdout, "Finished defragmenting etcd member[%s]. took %s\n", ep, took)
 	}
 	if !complete {
 		return exit(failure, nil) // each failure was printed where it occurred

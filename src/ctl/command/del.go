@@ -2,7 +2,6 @@ package command
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -10,6 +9,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/plain"
 )
 
 // rangeDeleteDelay is how long a range delete waits so that the user can interrupt it. A user who types `del a b` to delete two
@@ -43,7 +43,7 @@ func (f *delFlags) op(a *app, args []string) (client.Op, error) {
 		return client.Op{}, err
 	}
 	if len(args) == 2 && !f.asRange {
-		fmt.Fprintf(a.Stderr, "Warning: Keys between %q and %q will be deleted. Please interrupt the command within next "+
+		plain.Fprintf(a.Stderr, "Warning: Keys between %q and %q will be deleted. Please interrupt the command within next "+
 			"2 seconds to cancel. You can provide `--range` flag to avoid the delay.\n", args[0], args[1])
 		a.Pause(rangeDeleteDelay)
 	}

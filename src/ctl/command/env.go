@@ -1,7 +1,6 @@
 package command
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"quoin.dev/ctl/internal/cmdline"
+	"quoin.dev/pkg/plain"
 )
 
 const envPrefix = "ETCDCTL_"
@@ -113,7 +113,7 @@ func (a *app) getenv(name string) string {
 // dumpEnv prints the effective global flags to stderr in the form of environment variables.
 func (a *app) dumpEnv(cmd *cobra.Command) {
 	cmd.InheritedFlags().VisitAll(func(f *pflag.Flag) {
-		fmt.Fprintf(a.Stderr, "%s=%s\n", cmdline.Variable(f.Name), redact(cmdline.Variable(f.Name), f.Value.String()))
+		plain.Fprintf(a.Stderr, "%s=%s\n", cmdline.Variable(f.Name), redact(cmdline.Variable(f.Name), f.Value.String()))
 	})
 }
 

@@ -11,13 +11,14 @@ import (
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/errtext"
+	"quoin.dev/pkg/plain"
 	"quoin.dev/pkg/vfs"
 )
 
 // leaderTimeout is the timeout of checkLeader's Status requests, which members serve locally.
 const leaderTimeout = time.Second
 
-// explain returns the error message with advice on what to do next. If reachable endpoints timed out, it checks whether they have
+// explain returns the error message, as one line, with advice on what to do next. If reachable endpoints timed out, it checks whether they have
 // a leader. endpoints defaults to those from the flags.
 //
 // When the program runs as etcdctl, the message stays unchanged because scripts match it. The details go to a log line instead,
@@ -50,10 +51,10 @@ func (a *app) explain(err error, endpoints ...string) string {
 		text += "; authenticate with --user"
 	}
 	if a.Name == etcdctlName && text != err.Error() {
-		a.envLogger().Warn(text)
-		return err.Error()
+		a.envLogger().Warn(plain.Error(text))
+		text = err.Error()
 	}
-	return text
+	return plain.Error(text)
 }
 
 // checkLeader returns an error that says why the client's endpoints cannot serve requests that need a quorum. It returns nil if

@@ -11,6 +11,7 @@ import (
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/plain"
 )
 
 func (a *app) leaseCommand() *cobra.Command {
@@ -182,7 +183,7 @@ func (a *app) keepAlive(c *client.Client, id client.LeaseID, out printer.Printer
 	if a.flags.writeOut != "simple" {
 		return exit(failure, fmt.Errorf("lease %016x expired or revoked", int64(id)))
 	}
-	fmt.Fprintf(a.Stdout, "lease %016x expired or revoked.\n", int64(id))
+	plain.Fprintf(a.Stdout, "lease %016x expired or revoked.\n", int64(id))
 	return exit(failure, nil)
 }
 

@@ -12,6 +12,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/client/concurrency"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/plain"
 )
 
 func (a *app) lockCommand() *cobra.Command {
@@ -126,7 +127,7 @@ func (a *app) warnOnLockLoss(s *concurrency.Session, key string, ended <-chan st
 	go func() {
 		select {
 		case <-s.Done():
-			fmt.Fprintf(a.Stderr, "lost the lock %s: its lease expired or was revoked; the command is still running without it\n", key)
+			plain.Fprintf(a.Stderr, "lost the lock %s: its lease expired or was revoked; the command is still running without it\n", key)
 			lost <- true
 		case <-ended:
 			lost <- false

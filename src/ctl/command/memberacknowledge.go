@@ -10,7 +10,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/admin"
 	"quoin.dev/ctl/internal/runbook"
-	"quoin.dev/ctl/internal/valueview"
+	"quoin.dev/pkg/plain"
 )
 
 func (a *app) memberAcknowledgeCommand() *cobra.Command {
@@ -61,10 +61,10 @@ func (a *app) acknowledge(ctx context.Context, cluster *admin.Cluster, ref strin
 		return fmt.Errorf("%s: %w", m.Name(), err)
 	}
 	if len(resp.Directories) == 0 {
-		fmt.Fprintf(a.Stdout, "%s has nothing to acknowledge.\n", m.Name())
+		plain.Fprintf(a.Stdout, "%s has nothing to acknowledge.\n", m.Name())
 	}
 	for _, dir := range resp.Directories {
-		fmt.Fprintf(a.Stdout, "Acknowledged. %s may now delete the files in %s.\n", m.Name(), valueview.Visible(dir))
+		plain.Fprintf(a.Stdout, "Acknowledged. %s may now delete the files in %s.\n", m.Name(), dir)
 	}
 	return nil
 }

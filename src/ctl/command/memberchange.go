@@ -2,7 +2,6 @@ package command
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -10,6 +9,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/replace"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/plain"
 )
 
 func (a *app) memberAddCommand() *cobra.Command {
@@ -179,6 +179,6 @@ func (a *app) warnOfPlaintext(id uint64, urls []string, members []*client.Member
 		}
 	}
 	if u := replace.Unprotected(urls, others); u != "" {
-		fmt.Fprintf(a.Stderr, "Warning: the other members use TLS, but %s accepts any peer without it. Change it to https:// with `member update`.\n", u)
+		plain.Fprintf(a.Stderr, "Warning: the other members use TLS, but %s accepts any peer without it. Change it to https:// with `member update`.\n", u)
 	}
 }

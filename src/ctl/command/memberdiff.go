@@ -22,6 +22,7 @@ import (
 	"quoin.dev/client/pages"
 	"quoin.dev/ctl/internal/scratch"
 	"quoin.dev/ctl/keydiff"
+	"quoin.dev/pkg/plain"
 )
 
 type memberDiffFlags struct {
@@ -160,15 +161,15 @@ func (a *app) nearestRevision(c *client.Client, wanted int64, clusterID uint64) 
 
 // summarizeDiff says what a comparison with the cluster at a revision has found, and what it could not tell.
 func summarizeDiff(w io.Writer, d keydiff.Replica, revision int64) {
-	fmt.Fprintf(w, "Keys that differ: %d. The files are at revision %d, and the cluster was read at revision %d.\n", d.Different, d.Revision, revision)
+	plain.Fprintf(w, "Keys that differ: %d. The files are at revision %d, and the cluster was read at revision %d.\n", d.Different, d.Revision, revision)
 	if revision > d.Revision {
-		fmt.Fprintf(w, "The cluster has compacted revision %d. Keys that it has written since cannot be compared: %d. "+
+		plain.Fprintf(w, "The cluster has compacted revision %d. Keys that it has written since cannot be compared: %d. "+
 			"It may have deleted a key since that exists only in the files.\n", d.Revision, d.Later)
 	}
 	if d.Renumbered > 0 {
-		fmt.Fprintf(w, "Keys that differ only in their revisions or version: %d. One side has applied a write that the other has not.\n", d.Renumbered)
+		plain.Fprintf(w, "Keys that differ only in their revisions or version: %d. One side has applied a write that the other has not.\n", d.Renumbered)
 	}
 	if d.Different+d.Renumbered == 0 {
-		fmt.Fprintln(w, "Older revisions, leases, users and roles were not compared.")
+		plain.Fprintln(w, "Older revisions, leases, users and roles were not compared.")
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/client/mirror"
 	"quoin.dev/ctl/progress"
+	"quoin.dev/pkg/plain"
 )
 
 // mirrorTick is how often make-mirror prints how much it has copied.
@@ -122,7 +123,7 @@ func (a *app) printCopied(ctx context.Context, m *mirror.Mirror) {
 	for tick := time.NewTicker(mirrorTick); ; {
 		select {
 		case <-tick.C:
-			fmt.Fprintln(a.Stdout, m.Copied())
+			plain.Fprintln(a.Stdout, m.Copied())
 		case <-ctx.Done():
 			tick.Stop()
 			return

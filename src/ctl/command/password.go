@@ -9,6 +9,8 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/term"
+
+	"quoin.dev/pkg/plain"
 )
 
 // maxPasswordBytes bounds a password that is read from a pipe.
@@ -16,8 +18,8 @@ const maxPasswordBytes = 64 << 10
 
 // askPassword prompts for a password and reads it without echo. If stdin is not a terminal, it reads one line.
 func (a *app) askPassword(prompt string) (string, error) {
-	fmt.Fprint(a.rawStdout, prompt) // Stdout may be buffered
-	defer fmt.Fprintln(a.rawStdout)
+	plain.Fprintf(a.rawStdout, "%s", prompt) // Stdout may be buffered
+	defer plain.Fprintln(a.rawStdout)
 	if f, ok := a.Stdin.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 		return a.readHidden(int(f.Fd()))
 	}

@@ -11,6 +11,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/plain"
 	"quoin.dev/pkg/textencoding"
 )
 
@@ -77,7 +78,7 @@ func argOrStdin(args []string, stdin io.Reader, stderr io.Writer) (string, error
 		return "", exit(ioFailure, fmt.Errorf("failed to read the value from stdin: %w", err))
 	}
 	if encoding := textencoding.Name(b); encoding != "" {
-		fmt.Fprintf(stderr, "Warning: the value is encoded as %s and is stored unchanged. If clients expect plain UTF-8, "+
+		plain.Fprintf(stderr, "Warning: the value is encoded as %s and is stored unchanged. If clients expect plain UTF-8, "+
 			"save it as UTF-8 without a byte-order mark.\n", encoding)
 	}
 	if len(b) == 0 {

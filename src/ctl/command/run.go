@@ -19,6 +19,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/pkg/errwriter"
+	"quoin.dev/pkg/plain"
 	"quoin.dev/pkg/textencoding"
 )
 
@@ -112,15 +113,15 @@ func Run(ctx context.Context, p Process) int {
 func (a *app) report(cmd *cobra.Command, err error) exitCode {
 	if exit, ok := errors.AsType[*exitError](err); ok {
 		if exit.err != nil {
-			fmt.Fprintf(a.Stderr, "Error: %s\n", a.explain(exit.err))
+			plain.Fprintf(a.Stderr, "Error: %s\n", a.explain(exit.err))
 		}
 		return exit.code
 	}
-	fmt.Fprintf(a.Stderr, "Error: %v\n", err)
+	plain.Fprintf(a.Stderr, "Error: %s\n", plain.Block(err.Error())) // about the command line; it may list suggestions
 	if _, ok := errors.AsType[*usageError](err); ok {
-		fmt.Fprintf(a.Stderr, "%s\n", cmd.UsageString())
+		plain.Fprintf(a.Stderr, "%s\n", plain.Block(cmd.UsageString()))
 	} else {
-		fmt.Fprintf(a.Stderr, "Run '%s --help' for usage.\n", cmd.CommandPath())
+		plain.Fprintf(a.Stderr, "Run '%s --help' for usage.\n", cmd.CommandPath())
 	}
 	return failure
 }

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"quoin.dev/ctl/internal/admin"
 	"quoin.dev/ctl/internal/runbook"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/plain"
 )
 
 // runbookHelp ends the help of a command that shows a plan and changes the cluster.
@@ -99,7 +99,7 @@ func (a *app) withRunner(cmd *cobra.Command, f runbookFlags, out io.Writer, run 
 
 // confirm asks on stderr, which the operator sees even if the output is redirected.
 func (a *app) confirm(ctx context.Context) (bool, error) {
-	fmt.Fprint(a.Stderr, "Proceed? [y/N] ")
+	plain.Fprintf(a.Stderr, "Proceed? [y/N] ")
 	typed := make(chan string, 1)
 	go func() {
 		line, _ := bufio.NewReader(a.stdin).ReadString('\n') // the end of the input means no
@@ -109,7 +109,7 @@ func (a *app) confirm(ctx context.Context) (bool, error) {
 	case line := <-typed:
 		return line == "y" || line == "yes", nil
 	case <-ctx.Done(): // the reading goroutine leaks until the process exits
-		fmt.Fprintln(a.Stderr)
+		plain.Fprintln(a.Stderr)
 		return false, ctx.Err()
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"quoin.dev/ctl/progress"
 	"quoin.dev/ctl/snapfile"
 	"quoin.dev/pkg/human"
+	"quoin.dev/pkg/plain"
 	"quoin.dev/pkg/vfs"
 )
 
@@ -102,9 +103,9 @@ func (a *app) saveSnapshot(ctx context.Context, path string) error {
 		return exit(interrupted, requestError(err))
 	}
 	d.origin.print(a.Stderr) // scripts compare stdout with etcdctl's
-	fmt.Fprintf(a.Stdout, "Snapshot saved at %s\n", path)
+	plain.Fprintf(a.Stdout, "Snapshot saved at %s\n", path)
 	if d.version != "" {
-		fmt.Fprintf(a.Stdout, "Server version %s\n", d.version)
+		plain.Fprintf(a.Stdout, "Server version %s\n", d.version)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"quoin.dev/client"
+	"quoin.dev/pkg/plain"
 )
 
 // originTimeout bounds the second status request, which only refines the revision while the snapshot is already open.
@@ -55,7 +56,7 @@ func (o *snapshotOrigin) opened(ctx context.Context, c *client.Client) {
 
 func (o *snapshotOrigin) print(w io.Writer) {
 	if o.before == nil {
-		fmt.Fprintf(w, "Warning: the snapshot may be stale: the member's status is not available (%v)\n", o.err)
+		plain.Fprintf(w, "Warning: the snapshot may be stale: the member's status is not available (%v)\n", o.err)
 		return
 	}
 	first, last := o.before.GetHeader(), o.after.GetHeader()
@@ -67,13 +68,13 @@ func (o *snapshotOrigin) print(w io.Writer) {
 	if last != nil && last.MemberId != first.GetMemberId() { // the endpoint is a proxy or a load balancer
 		member = "a member"
 	}
-	fmt.Fprintf(w, "Snapshot of %s of cluster %x at %s\n", member, first.GetClusterId(), revision)
+	plain.Fprintf(w, "Snapshot of %s of cluster %x at %s\n", member, first.GetClusterId(), revision)
 	if o.before.Leader == 0 {
-		fmt.Fprintln(w, "Warning: the snapshot may be stale: the member has no leader. If the cluster has one, take the snapshot from another member.")
+		plain.Fprintln(w, "Warning: the snapshot may be stale: the member has no leader. If the cluster has one, take the snapshot from another member.")
 	}
 	for _, text := range o.before.Errors {
 		if text != "etcdserver: no leader" {
-			fmt.Fprintf(w, "Warning: the snapshot may be stale: the member reports: %s\n", text)
+			plain.Fprintf(w, "Warning: the snapshot may be stale: the member reports: %s\n", text)
 		}
 	}
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"quoin.dev/pkg/plain"
 )
 
 // replacements maps commands of older etcdctl versions, and commands of the offline tool, to the command to use instead. $utl
@@ -124,7 +126,7 @@ func (a *app) flagError(cmd *cobra.Command, err error) error {
 
 // warn reports a mistake that does not fail the command, because scripts run with it on etcdctl.
 func warn(stderr io.Writer, format string, args ...any) {
-	fmt.Fprintf(stderr, "Warning: %s\n", fmt.Sprintf(format, args...))
+	plain.Fprintf(stderr, "Warning: %s\n", fmt.Sprintf(format, args...))
 }
 
 // atMost returns the first n arguments, and warns about the rest. It does not print them: they may be part of a secret value.

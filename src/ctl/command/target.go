@@ -11,6 +11,7 @@ import (
 	"quoin.dev/ctl/internal/admin"
 	"quoin.dev/ctl/printer"
 	"quoin.dev/ctl/progress"
+	"quoin.dev/pkg/plain"
 )
 
 // errNoEndpoints has the same message as the client's error for an empty endpoint list.
@@ -82,7 +83,7 @@ func (t *target) memberEndpoints() (endpoints []string, err error) {
 // note prints a remark, unless a script that was written for etcdctl, or that parses the output, may read stderr too.
 func (t *target) note(text string) {
 	if format := t.app.flags.writeOut; t.app.Name != etcdctlName && (format == "simple" || format == "table") {
-		fmt.Fprintln(t.app.Stderr, text)
+		plain.Fprintln(t.app.Stderr, text)
 	}
 }
 
@@ -103,7 +104,7 @@ func (t *target) each(what string, send func(ctx context.Context, c *client.Clie
 			return nil, err
 		}
 		if err = requestError(err); err != nil {
-			fmt.Fprintf(t.app.Stderr, "Failed to get the %s of endpoint %s (%s)\n", what, ep, t.app.explain(err, ep))
+			plain.Fprintf(t.app.Stderr, "Failed to get the %s of endpoint %s (%s)\n", what, ep, t.app.explain(err, ep))
 			lastFailure = err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/txntext"
+	"quoin.dev/pkg/plain"
 )
 
 func (a *app) txnCommand() *cobra.Command {
@@ -95,7 +96,7 @@ type txnReader struct {
 // other part EOF is an error, because the input may be truncated.
 func readPart[T any](r *txnReader, prompt string, last bool, parse func(line string) (T, error)) ([]T, error) {
 	if r.interactive {
-		fmt.Fprintln(r.app.Stdout, prompt)
+		plain.Fprintln(r.app.Stdout, prompt)
 	}
 	var part []T
 	for {

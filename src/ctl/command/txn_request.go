@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"quoin.dev/client"
+	"quoin.dev/pkg/plain"
 )
 
 // txnRequest parses one request of a transaction, using the flags of the command with the same name. Output flags have no effect.
@@ -18,7 +19,7 @@ func (a *app) txnRequest(line, name string, words []string) (client.Op, error) {
 	parse := func() error {
 		makeFlagsLenient(flags)
 		if err := flags.Parse(words); err != nil {
-			fmt.Fprintf(a.Stderr, "Flags for %s:\n%s\n", name, flags.FlagUsages())
+			plain.Fprintf(a.Stderr, "Flags for %s:\n%s\n", name, plain.Block(flags.FlagUsages()))
 			return invalid
 		}
 		return a.checkDashes(fullName(name), flags, flags.Args())

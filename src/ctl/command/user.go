@@ -8,6 +8,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/plain"
 )
 
 func (a *app) userCommand() *cobra.Command {
@@ -69,9 +70,9 @@ func (a *app) userGetCommand() *cobra.Command {
 }
 
 func (a *app) printRoles(ctx context.Context, c *client.Client, out printer.Printer, user string, roles []string) error {
-	fmt.Fprintf(a.Stdout, "User: %s\n", user)
+	plain.Fprintf(a.Stdout, "User: %s\n", user)
 	for _, role := range roles {
-		fmt.Fprintln(a.Stdout)
+		plain.Fprintln(a.Stdout)
 		if err := printRole(ctx, c, out, role); err != nil {
 			return err
 		}

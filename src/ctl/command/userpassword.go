@@ -11,6 +11,7 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
+	"quoin.dev/pkg/plain"
 )
 
 // recommendedPasswordLen is the shortest password that causes no warning. It is the minimum in NIST SP 800-63B, section 5.1.1.
@@ -140,6 +141,6 @@ func (a *app) newPassword(user string, interactive bool) (string, error) {
 // (CVE-2020-15115), and so does etcdctl.
 func (a *app) warnShortPassword(password string) {
 	if utf8.RuneCountInString(password) < recommendedPasswordLen && a.Name != etcdctlName {
-		fmt.Fprintf(a.Stderr, "Warning: weak password: use at least %d characters.\n", recommendedPasswordLen)
+		plain.Fprintf(a.Stderr, "Warning: weak password: use at least %d characters.\n", recommendedPasswordLen)
 	}
 }

@@ -1,12 +1,12 @@
 package command
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"quoin.dev/api/version"
+	"quoin.dev/pkg/plain"
 )
 
 // etcdctlName is the program name that selects exact compatibility with etcdctl.
@@ -20,10 +20,10 @@ func (a *app) versionCommand() *cobra.Command {
 		Example: examples(a.Name, "version"),
 		Args:    ignoreArgs,
 		Run: func(*cobra.Command, []string) {
-			fmt.Fprintf(a.Stdout, "etcdctl version: %s\n", version.API)
-			fmt.Fprintf(a.Stdout, "API version: %s\n", version.API[:strings.LastIndexByte(version.API, '.')])
+			plain.Fprintf(a.Stdout, "etcdctl version: %s\n", version.API)
+			plain.Fprintf(a.Stdout, "API version: %s\n", version.API[:strings.LastIndexByte(version.API, '.')])
 			if a.Name != etcdctlName {
-				fmt.Fprintf(a.Stdout, "quoinctl version: %s\n", version.Product)
+				plain.Fprintf(a.Stdout, "quoinctl version: %s\n", version.Product)
 			}
 		},
 	}
@@ -90,8 +90,8 @@ func (a *app) optionsCommand() *cobra.Command {
 		Example: examples(a.Name, "options"),
 		Args:    ignoreArgs,
 		Run: func(cmd *cobra.Command, _ []string) {
-			fmt.Fprintf(a.Stdout, "Global flags (each can also be set with an environment variable ETCDCTL_<NAME>):\n\n%s",
-				visibleFlags(cmd.InheritedFlags()).FlagUsages())
+			plain.Fprintf(a.Stdout, "Global flags (each can also be set with an environment variable ETCDCTL_<NAME>):\n\n%s",
+				plain.Block(visibleFlags(cmd.InheritedFlags()).FlagUsages()))
 		},
 	}
 }

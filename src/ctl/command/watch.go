@@ -12,6 +12,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/plain"
 )
 
 // The environment variables that can replace the arguments of watch.
@@ -189,13 +190,13 @@ func (a *app) showChanges(r client.WatchResponse, w watch, out printer.Printer) 
 		if reason == "" {
 			reason = r.Err().Error()
 		}
-		fmt.Fprintf(a.Stderr, "watch was canceled (%s)\n", reason)
+		plain.Fprintf(a.Stderr, "watch was canceled (%s)\n", reason)
 		if w.since.revision != 0 && r.CompactRevision > 0 {
-			fmt.Fprintf(a.Stderr, "the oldest available revision is %d; use --since=%[1]d\n", r.CompactRevision)
+			plain.Fprintf(a.Stderr, "the oldest available revision is %d; use --since=%[1]d\n", r.CompactRevision)
 		}
 	}
 	if r.IsProgressNotify() {
-		fmt.Fprintf(a.Stdout, "progress notify: %d\n", r.Header.GetRevision())
+		plain.Fprintf(a.Stdout, "progress notify: %d\n", r.Header.GetRevision())
 	}
 	if r.Canceled && r.CompactRevision == 0 {
 		// The reason was printed above. Like etcdctl, omit it and the header from the formatted output.
@@ -215,7 +216,7 @@ func (a *app) runForEvent(ctx context.Context, command []string, revision int64,
 	})
 	cmd.Stdout, cmd.Stderr = a.rawStdout, a.Stderr
 	if err := cmd.Run(); err != nil && ctx.Err() == nil {
-		fmt.Fprintf(a.Stderr, "command %q error (%v)\n", command, err)
+		plain.Fprintf(a.Stderr, "command %q error (%v)\n", command, err)
 		return exit(failure, nil)
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/ctl/printer"
 	"quoin.dev/ctl/txntext"
+	"quoin.dev/pkg/plain"
 )
 
 // watchInteractive starts a watch for each line of stdin. It returns at EOF, on a line with invalid flags, or when
@@ -149,5 +150,5 @@ func (s *watchSession) show(r client.WatchResponse, w watch) error {
 func (s *watchSession) warnf(format string, args ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	fmt.Fprintf(s.app.Stderr, format, args...)
+	plain.Fprintf(s.app.Stderr, format, args...)
 }

@@ -11,6 +11,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
 	"quoin.dev/ctl/permission"
+	"quoin.dev/pkg/plain"
 )
 
 // Change is the response to a change of users, roles or permissions. It only acknowledges the change.
@@ -35,19 +36,19 @@ type Verdict struct {
 
 // Changed writes the human-readable sentence instead of the response.
 func (s *simple) Changed(sentence string, _ Change) error {
-	fmt.Fprintln(s.out, sentence)
+	plain.Fprintln(s.out, sentence)
 	return s.out.Flush()
 }
 
 func (s *simple) AuthStatus(r *pb.AuthStatusResponse) error {
-	fmt.Fprintf(s.out, "Authentication Status: %t\nAuthRevision: %d\n", r.GetEnabled(), r.GetAuthRevision())
+	plain.Fprintf(s.out, "Authentication Status: %t\nAuthRevision: %d\n", r.GetEnabled(), r.GetAuthRevision())
 	return s.out.Flush()
 }
 
 func (s *simple) UserGet(name string, r *pb.AuthUserGetResponse) error {
-	fmt.Fprintf(s.out, "User: %s\nRoles:", name)
+	plain.Fprintf(s.out, "User: %s\nRoles:", name)
 	for _, role := range r.GetRoles() {
-		fmt.Fprintf(s.out, " %s", role)
+		plain.Fprintf(s.out, " %s", role)
 	}
 	s.out.WriteByte('\n')
 	return s.out.Flush()
@@ -58,21 +59,21 @@ func (s *simple) RoleList(r *pb.AuthRoleListResponse) error { return s.lines(r.G
 
 func (s *simple) lines(names []string) error {
 	for _, name := range names {
-		fmt.Fprintln(s.out, name)
+		plain.Fprintln(s.out, name)
 	}
 	return s.out.Flush()
 }
 
 func (s *simple) RoleGet(role string, r *pb.AuthRoleGetResponse) error {
-	fmt.Fprintf(s.out, "Role %s\n", role)
+	plain.Fprintf(s.out, "Role %s\n", role)
 	for _, part := range []struct {
 		title string
 		kind  client.PermissionType
 	}{{"KV Read:", client.PermRead}, {"KV Write:", client.PermWrite}} {
-		fmt.Fprintln(s.out, part.title)
+		plain.Fprintln(s.out, part.title)
 		for _, p := range r.GetPerm() {
 			if p.GetPermType() == part.kind || p.GetPermType() == client.PermReadWrite {
-				fmt.Fprintf(s.out, "\t%s\n", formatRange(p.GetKey(), p.GetRangeEnd(), asIs))
+				plain.Fprintf(s.out, "\t%s\n", formatRange(p.GetKey(), p.GetRangeEnd(), asIs))
 			}
 		}
 	}
@@ -84,9 +85,9 @@ func (s *simple) Verdict(v Verdict) error {
 	if !v.Granted {
 		may = "may not"
 	}
-	fmt.Fprintf(s.out, "%s %s %s %s\n", v.User, may, v.Action, formatRange(v.Key, v.RangeEnd, oneLine))
+	plain.Fprintf(s.out, "%s %s %s %s\n", v.User, may, v.Action, formatRange(v.Key, v.RangeEnd, oneLine))
 	for _, g := range v.By {
-		fmt.Fprintf(s.out, "\trole %s has %s on %s\n", g.Role, g.Permission.GetPermType(),
+		plain.Fprintf(s.out, "\trole %s has %s on %s\n", g.Role, g.Permission.GetPermType(),
 			formatRange(g.Permission.GetKey(), g.Permission.GetRangeEnd(), oneLine))
 	}
 	switch {
@@ -94,10 +95,10 @@ func (s *simple) Verdict(v Verdict) error {
 	case len(v.Roles) == 0:
 		s.out.WriteString("\tthe user has no roles\n")
 	case len(v.RangeEnd) > 0:
-		fmt.Fprintf(s.out, "\tnone of the user's roles (%s) has %s on %s, the first key that is not covered\n",
+		plain.Fprintf(s.out, "\tnone of the user's roles (%s) has %s on %s, the first key that is not covered\n",
 			strings.Join(v.Roles, ", "), v.Access, oneLine(v.Missing))
 	default:
-		fmt.Fprintf(s.out, "\tnone of the user's roles (%s) has %s on %s\n", strings.Join(v.Roles, ", "), v.Access, oneLine(v.Missing))
+		plain.Fprintf(s.out, "\tnone of the user's roles (%s) has %s on %s\n", strings.Join(v.Roles, ", "), v.Access, oneLine(v.Missing))
 	}
 	if !v.AuthEnabled {
 		s.out.WriteString("\tauthentication is disabled, so permissions are not enforced\n")
@@ -121,7 +122,7 @@ func formatRange(key, end []byte, show func([]byte) string) string {
 	}
 }
 
-// asIs formats a key without escaping, as etcdctl does.
+// asIs formats a key without quotes, as etcdctl does.
 func asIs(key []byte) string { return string(key) }
 
 func (f *fields) Changed(_ string, r Change) error {
@@ -141,9 +142,9 @@ func (f *fields) RoleGet(_ string, r *pb.AuthRoleGetResponse) error {
 
 func (f *fields) RoleList(r *pb.AuthRoleListResponse) error {
 	f.header(r.GetHeader())
-	fmt.Fprintf(f.out, "%q :", "Roles")
+	plain.Fprintf(f.out, "%q :", "Roles")
 	for _, role := range r.GetRoles() {
-		fmt.Fprintf(f.out, " %q", role)
+		plain.Fprintf(f.out, " %q", role)
 	}
 	f.out.WriteByte('\n')
 	return f.out.Flush()

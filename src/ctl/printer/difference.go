@@ -3,13 +3,13 @@ package printer
 import (
 	"bufio"
 	"bytes"
-	"fmt"
 	"strconv"
 	"unicode"
 	"unicode/utf8"
 
 	"quoin.dev/api/mvccpb"
 	"quoin.dev/ctl/keydiff"
+	"quoin.dev/pkg/plain"
 )
 
 func (u unsupported) Difference(keydiff.Change, bool) error { return u.refuse() }
@@ -29,7 +29,7 @@ func (s *simple) Difference(c keydiff.Change, values bool) error {
 	switch {
 	case !values:
 	case c.Old.GetModRevision() == c.New.GetModRevision() && bytes.Equal(c.Old.GetValue(), c.New.GetValue()): // only between two stores
-		fmt.Fprintf(s.out, "  - lease %x\n  + lease %x\n", c.Old.GetLease(), c.New.GetLease())
+		plain.Fprintf(s.out, "  - lease %x\n  + lease %x\n", c.Old.GetLease(), c.New.GetLease())
 	case c.Old != nil && c.New != nil && bytes.Equal(c.Old.Value, c.New.Value):
 		s.out.WriteString("    rewritten with the same value\n")
 	default:
@@ -76,7 +76,7 @@ func oneLine(b []byte) string {
 
 func writeHex(out *bufio.Writer, b []byte) {
 	for _, c := range b {
-		fmt.Fprintf(out, `\x%02x`, c)
+		plain.Fprintf(out, `\x%02x`, c)
 	}
 }
 

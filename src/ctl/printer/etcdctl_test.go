@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -105,6 +106,9 @@ func TestOutputEqualsEtcdctl(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
+					if response == "status" {
+						want = withoutLineBreak(want)
+					}
 					if out.String() != want {
 						t.Errorf("printed\n%q\nwant\n%q", out.String(), want)
 					}
@@ -112,6 +116,12 @@ func TestOutputEqualsEtcdctl(t *testing.T) {
 			}
 		}
 	}
+}
+
+// withoutLineBreak escapes the line break in the status's target version, which etcdctl prints as it is, in a line or in a cell.
+func withoutLineBreak(text string) string {
+	text = strings.Replace(text, ", a\nb,", `, a\nb,`, 1)
+	return regexp.MustCompile(`   a (│.*\n)│[ │]+b │.*\n`).ReplaceAllString(text, `a\nb $1`)
 }
 
 // etcdctlOutput falls back to the output without --hex.

@@ -2,11 +2,11 @@ package printer
 
 import (
 	"bufio"
-	"fmt"
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/mvccpb"
 	"quoin.dev/client"
+	"quoin.dev/pkg/plain"
 )
 
 // fields writes one `"Name" : value` line for each field, keys and values quoted as Go strings.
@@ -237,6 +237,6 @@ func (f *fields) lease(id client.LeaseID) {
 	f.line("ID", int64(id))
 }
 
-func (f *fields) quoted(name, value string) { fmt.Fprintf(f.out, "%q : %q\n", name, value) }
+func (f *fields) quoted(name, value string) { plain.Fprintf(f.out, "%q : %q\n", name, value) }
 
-func (f *fields) line(name string, value any) { fmt.Fprintf(f.out, "%q : %v\n", name, value) }
+func (f *fields) line(name string, value any) { plain.Fprintf(f.out, "%q : %v\n", name, value) }

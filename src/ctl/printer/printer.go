@@ -40,6 +40,8 @@ type Options struct {
 	Hex bool
 	// ValueOnly omits the keys of a range response. Only the simple format supports it.
 	ValueOnly bool
+	// Terminal escapes the control characters in keys and values. Otherwise the simple format writes their exact bytes.
+	Terminal bool
 	// Err receives the simple format's lines about unhealthy endpoints, so that stdout lists only healthy ones.
 	Err io.Writer
 }
@@ -124,7 +126,7 @@ func New(format string, w io.Writer, o Options) (Printer, error) {
 	case "table":
 		return &table{unsupported: unsupported{format}, out: out}, nil
 	default:
-		return &simple{out: out, errOut: cmp.Or(o.Err, io.Discard), hex: o.Hex, valueOnly: o.ValueOnly}, nil
+		return &simple{out: out, errOut: cmp.Or(o.Err, io.Discard), hex: o.Hex, valueOnly: o.ValueOnly, terminal: o.Terminal}, nil
 	}
 }
 

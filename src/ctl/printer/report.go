@@ -9,6 +9,7 @@ import (
 
 	"quoin.dev/ctl/diagnosis"
 	"quoin.dev/pkg/human"
+	"quoin.dev/pkg/plain"
 )
 
 func (u unsupported) Report(diagnosis.Report) error { return u.refuse() }
@@ -62,15 +63,15 @@ func reportErrors(m diagnosis.Line) []string {
 }
 
 func printVerdict(w io.Writer, r diagnosis.Report) {
-	fmt.Fprintln(w, r.Summary())
+	plain.Fprintln(w, r.Summary())
 	for _, reason := range r.Reasons {
-		fmt.Fprintf(w, "  %s\n", reason)
+		plain.Fprintf(w, "  %s\n", reason)
 	}
 	for _, note := range r.Notes {
-		fmt.Fprintf(w, "  note: %s\n", note)
+		plain.Fprintf(w, "  note: %s\n", note)
 	}
 	if r.Rollback != nil {
-		fmt.Fprintf(w, "  %s\n", r.Rollback.Advice)
+		plain.Fprintf(w, "  %s\n", r.Rollback.Advice)
 	}
 }
 
@@ -82,13 +83,13 @@ func (s *simple) Report(r diagnosis.Report) error {
 	}
 	s.out.WriteByte('\n')
 	columns := tabwriter.NewWriter(s.out, 0, 0, 2, ' ', 0)
-	for _, row := range append([][]string{reportHeader}, reportRows(r)...) {
+	for _, row := range append([][]string{reportHeader}, plainCells(reportRows(r))...) {
 		for i, cell := range row {
 			if cell == "" {
 				row[i] = "-"
 			}
 		}
-		fmt.Fprintln(columns, strings.Join(row, "\t"))
+		plain.Fprintln(columns, plain.Block(strings.Join(row, "\t")))
 	}
 	if err := columns.Flush(); err != nil {
 		return err

@@ -3,13 +3,13 @@ package printer
 import (
 	"bufio"
 	"bytes"
-	"fmt"
 	"io"
 	"strings"
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/mvccpb"
 	"quoin.dev/client"
+	"quoin.dev/pkg/plain"
 )
 
 // simple writes output for people and shell scripts: raw values, one item per line.
@@ -18,6 +18,7 @@ type simple struct {
 	errOut    io.Writer
 	hex       bool
 	valueOnly bool
+	terminal  bool
 }
 
 func (s *simple) Put(r *pb.PutResponse) error {
@@ -48,7 +49,7 @@ func (s *simple) put(r *pb.PutResponse) {
 }
 
 func (s *simple) deleteRange(r *pb.DeleteRangeResponse) {
-	fmt.Fprintln(s.out, r.GetDeleted())
+	plain.Fprintln(s.out, r.GetDeleted())
 	s.kvs(r.GetPrevKvs(), false)
 }
 
@@ -82,15 +83,18 @@ func (s *simple) kvs(kvs []*mvccpb.KeyValue, valueOnly bool) {
 
 func (s *simple) kv(kv *mvccpb.KeyValue, valueOnly bool) {
 	if !valueOnly {
-		s.bytes(kv.GetKey())
+		s.bytes(kv.GetKey(), plain.Line)
 	}
-	s.bytes(kv.GetValue())
+	s.bytes(kv.GetValue(), plain.Lines)
 }
 
-func (s *simple) bytes(b []byte) {
-	if s.hex {
+func (s *simple) bytes(b []byte, forTerminal func(string) string) {
+	switch {
+	case s.hex:
 		writeHex(s.out, b)
-	} else {
+	case s.terminal:
+		s.out.WriteString(forTerminal(string(b)))
+	default:
 		s.out.Write(b)
 	}
 	s.out.WriteByte('\n')
@@ -98,7 +102,7 @@ func (s *simple) bytes(b []byte) {
 
 func (s *simple) Watch(r client.WatchResponse) error {
 	for _, ev := range r.Events {
-		fmt.Fprintln(s.out, ev.GetType())
+		plain.Fprintln(s.out, ev.GetType())
 		if ev.GetPrevKv() != nil {
 			s.kv(ev.GetPrevKv(), false)
 		}
@@ -108,37 +112,37 @@ func (s *simple) Watch(r client.WatchResponse) error {
 }
 
 func (s *simple) Grant(r *client.LeaseGrantResponse) error {
-	fmt.Fprintf(s.out, "lease %s granted with TTL(%ds)\n", leaseID(r.ID), r.TTL)
+	plain.Fprintf(s.out, "lease %s granted with TTL(%ds)\n", leaseID(r.ID), r.TTL)
 	return s.out.Flush()
 }
 
 func (s *simple) Revoke(id client.LeaseID, _ *client.LeaseRevokeResponse) error {
-	fmt.Fprintf(s.out, "lease %s revoked\n", leaseID(id))
+	plain.Fprintf(s.out, "lease %s revoked\n", leaseID(id))
 	return s.out.Flush()
 }
 
 func (s *simple) KeepAlive(r *client.LeaseKeepAliveResponse) error {
-	fmt.Fprintf(s.out, "lease %s keepalived with TTL(%d)\n", leaseID(r.ID), r.TTL)
+	plain.Fprintf(s.out, "lease %s keepalived with TTL(%d)\n", leaseID(r.ID), r.TTL)
 	return s.out.Flush()
 }
 
 func (s *simple) TimeToLive(r *client.LeaseTimeToLiveResponse, keys bool) error {
 	if r.GrantedTTL == 0 && r.TTL == -1 {
-		fmt.Fprintf(s.out, "lease %s already expired\n", leaseID(r.ID))
+		plain.Fprintf(s.out, "lease %s already expired\n", leaseID(r.ID))
 		return s.out.Flush()
 	}
-	fmt.Fprintf(s.out, "lease %s granted with TTL(%ds), remaining(%ds)", leaseID(r.ID), r.GrantedTTL, r.TTL)
+	plain.Fprintf(s.out, "lease %s granted with TTL(%ds), remaining(%ds)", leaseID(r.ID), r.GrantedTTL, r.TTL)
 	if keys {
-		fmt.Fprintf(s.out, ", attached keys([%s])", bytes.Join(r.Keys, []byte(" ")))
+		plain.Fprintf(s.out, ", attached keys([%s])", bytes.Join(r.Keys, []byte(" ")))
 	}
 	s.out.WriteByte('\n')
 	return s.out.Flush()
 }
 
 func (s *simple) Leases(r *client.LeaseLeasesResponse) error {
-	fmt.Fprintf(s.out, "found %d leases\n", len(r.Leases))
+	plain.Fprintf(s.out, "found %d leases\n", len(r.Leases))
 	for _, l := range r.Leases {
-		fmt.Fprintln(s.out, leaseID(l.ID))
+		plain.Fprintln(s.out, leaseID(l.ID))
 	}
 	return s.out.Flush()
 }
@@ -150,18 +154,17 @@ func (s *simple) HashKV(list []HashKV) error                { return s.rows(hash
 func (s *simple) Health(list []Health) error {
 	for _, h := range list {
 		if h.Error == "" {
-			fmt.Fprintf(s.out, "%s is healthy: successfully committed proposal: took = %s\n", h.Endpoint, h.Took)
+			plain.Fprintf(s.out, "%s is healthy: successfully committed proposal: took = %s\n", h.Endpoint, h.Took)
 			continue
 		}
-		fmt.Fprintf(s.errOut, "%s is unhealthy: failed to commit proposal: %s\n", h.Endpoint, h.Error)
+		plain.Fprintf(s.errOut, "%s is unhealthy: failed to commit proposal: %s\n", h.Endpoint, h.Error)
 	}
 	return s.out.Flush()
 }
 
 func (s *simple) rows(rows [][]string) error {
 	for _, row := range rows {
-		s.out.WriteString(strings.Join(row, ", "))
-		s.out.WriteByte('\n')
+		plain.Fprintln(s.out, strings.Join(row, ", "))
 	}
 	return s.out.Flush()
 }

@@ -6,6 +6,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
+	"quoin.dev/pkg/plain"
 )
 
 // Messages about membership changes pad IDs to 16 characters. Scripts that cut columns rely on that.
@@ -18,7 +19,7 @@ func (s *simple) MemberAdd(name string, peerURLs []string, r *pb.MemberAddRespon
 	if added.GetIsLearner() {
 		as = "as learner "
 	}
-	fmt.Fprintf(s.out, "Member %16x added %sto cluster %16x\n", added.GetID(), as, r.GetHeader().GetClusterId())
+	plain.Fprintf(s.out, "Member %16x added %sto cluster %16x\n", added.GetID(), as, r.GetHeader().GetClusterId())
 	var initialCluster []string
 	for _, m := range r.GetMembers() {
 		called := m.GetName()
@@ -29,10 +30,10 @@ func (s *simple) MemberAdd(name string, peerURLs []string, r *pb.MemberAddRespon
 			initialCluster = append(initialCluster, called+"="+u)
 		}
 	}
-	fmt.Fprintf(s.out, "\nETCD_NAME=%q\n", name)
-	fmt.Fprintf(s.out, "ETCD_INITIAL_CLUSTER=%q\n", strings.Join(initialCluster, ","))
-	fmt.Fprintf(s.out, "ETCD_INITIAL_ADVERTISE_PEER_URLS=%q\n", strings.Join(peerURLs, ","))
-	fmt.Fprintf(s.out, "ETCD_INITIAL_CLUSTER_STATE=%q\n", "existing")
+	plain.Fprintf(s.out, "\nETCD_NAME=%q\n", name)
+	plain.Fprintf(s.out, "ETCD_INITIAL_CLUSTER=%q\n", strings.Join(initialCluster, ","))
+	plain.Fprintf(s.out, "ETCD_INITIAL_ADVERTISE_PEER_URLS=%q\n", strings.Join(peerURLs, ","))
+	plain.Fprintf(s.out, "ETCD_INITIAL_CLUSTER_STATE=%q\n", "existing")
 	return s.out.Flush()
 }
 
@@ -49,12 +50,12 @@ func (s *simple) MemberPromote(id uint64, r *pb.MemberPromoteResponse) error {
 }
 
 func (s *simple) member(id uint64, what string, h *pb.ResponseHeader) error {
-	fmt.Fprintf(s.out, "Member %16x %s cluster %16x\n", id, what, h.GetClusterId())
+	plain.Fprintf(s.out, "Member %16x %s cluster %16x\n", id, what, h.GetClusterId())
 	return s.out.Flush()
 }
 
 func (s *simple) MoveLeader(leader, target uint64, _ *pb.MoveLeaderResponse) error {
-	fmt.Fprintf(s.out, "Leadership transferred from %s to %s\n", id(leader), id(target))
+	plain.Fprintf(s.out, "Leadership transferred from %s to %s\n", id(leader), id(target))
 	return s.out.Flush()
 }
 
@@ -69,12 +70,12 @@ func (s *simple) Alarm(r *pb.AlarmResponse) error {
 		if a.GetAlarm() != pb.AlarmType_NONE {
 			parts = append(parts, "alarm:"+a.GetAlarm().String())
 		}
-		fmt.Fprintln(s.out, strings.Join(parts, "  "))
+		plain.Fprintln(s.out, strings.Join(parts, "  "))
 	}
 	return s.out.Flush()
 }
 
 func (s *simple) Downgrade(action client.DowngradeAction, r *pb.DowngradeResponse) error {
-	fmt.Fprintf(s.out, "Downgrade %s success, cluster version %s\n", strings.ToLower(action.String()), r.GetVersion())
+	plain.Fprintf(s.out, "Downgrade %s success, cluster version %s\n", strings.ToLower(action.String()), r.GetVersion())
 	return s.out.Flush()
 }

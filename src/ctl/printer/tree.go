@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"quoin.dev/ctl/keytree"
+	"quoin.dev/pkg/plain"
 )
 
 func (u unsupported) TreeNode(keytree.Node) error { return u.refuse() }
@@ -31,7 +32,7 @@ func (s *simple) TreeNode(n keytree.Node) error {
 		s.out.WriteString(`""`) // the key equals its folder's path
 	}
 	if n.Folder {
-		fmt.Fprintf(s.out, " (%s)", countKeys(n.Keys))
+		plain.Fprintf(s.out, " (%s)", countKeys(n.Keys))
 	}
 	s.out.WriteByte('\n')
 	return s.out.Flush()

@@ -4,12 +4,13 @@
 package progress
 
 import (
-	"fmt"
 	"io"
 	"os"
 	"time"
 
 	"golang.org/x/term"
+
+	"quoin.dev/pkg/plain"
 )
 
 // interval is how often the line is redrawn. An operation that finishes sooner shows no line.
@@ -57,7 +58,7 @@ func (l *Line) Print(w io.Writer, text string) {
 		case <-l.stopped:
 		}
 	}
-	fmt.Fprintln(w, text)
+	plain.Fprintln(w, text)
 }
 
 // show redraws the line on each tick, truncated to the terminal width.
@@ -70,13 +71,13 @@ func show(w io.Writer, tick <-chan time.Time, describe func(time.Duration) strin
 		for {
 			select {
 			case <-tick:
-				fmt.Fprint(w, erase+cut(describe(time.Since(start)), columns()-1))
+				plain.Fprintf(w, erase+"%s", cut(plain.Line(describe(time.Since(start))), columns()-1))
 				shown = true
 			case text := <-l.texts:
-				fmt.Fprint(w, erase+text+"\n")
+				plain.Fprintf(w, erase+"%s\n", text)
 			case <-l.stop:
 				if shown {
-					fmt.Fprint(w, erase)
+					plain.Fprintf(w, erase)
 				}
 				return
 			}

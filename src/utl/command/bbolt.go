@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"quoin.dev/pkg/plain"
 	"quoin.dev/storage/backend"
 	"quoin.dev/utl/inspect"
 	"quoin.dev/utl/printer"
@@ -44,7 +45,7 @@ func (a *app) bboltCheckCommand() *cobra.Command {
 			}
 			if a.writeOut == "simple" { // a single line of unlabeled numbers would be unreadable
 				for _, f := range summary.Fields() {
-					if _, err := fmt.Fprintf(a.Stdout, "%-17s %s\n", f.Title, f); err != nil {
+					if _, err := plain.Fprintf(a.Stdout, "%-17s %s\n", f.Title, f); err != nil {
 						return outputError(err)
 					}
 				}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"quoin.dev/pkg/plain"
 	"quoin.dev/utl/inspect"
 	"quoin.dev/utl/printer"
 )
@@ -34,7 +35,7 @@ func (a *app) newLister() (*lister, error) {
 
 func (l *lister) add(line inspect.Pairs) error {
 	if l.format == "simple" {
-		_, err := fmt.Fprintln(l.out, line)
+		_, err := plain.Fprintln(l.out, line)
 		return outputError(err)
 	}
 	return outputError(printer.WriteDocument(l.out, l.format, line))

@@ -1,12 +1,11 @@
 package command
 
 import (
-	"fmt"
-
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/encoding/protodelim"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/pkg/plain"
 	"quoin.dev/utl/internal/salvage"
 )
 
@@ -29,7 +28,7 @@ func (a *app) keysCommand() *cobra.Command {
 				return err
 			})
 			for _, text := range warnings {
-				fmt.Fprintf(a.Stderr, "Warning: %s\n", text)
+				plain.Fprintf(a.Stderr, "Warning: %s\n", text)
 			}
 			return failed(err)
 		},

@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"quoin.dev/pkg/human"
+	"quoin.dev/pkg/plain"
 )
 
 // newLogger returns a logger in etcdutl's format: time, level, caller, message and fields, separated by tabs.
@@ -17,7 +18,7 @@ func newLogger(w io.Writer) *zap.Logger {
 		EncodeLevel: zapcore.LowercaseLevelEncoder, EncodeCaller: zapcore.ShortCallerEncoder, EncodeDuration: zapcore.StringDurationEncoder,
 		EncodeTime: func(t time.Time, out zapcore.PrimitiveArrayEncoder) { out.AppendString(t.UTC().Format(time.RFC3339)) },
 	})
-	return zap.New(zapcore.NewCore(encoder, zapcore.Lock(zapcore.AddSync(w)), zapcore.InfoLevel), zap.AddCaller())
+	return zap.New(zapcore.NewCore(encoder, zapcore.Lock(zapcore.AddSync(plain.Writer{To: w})), zapcore.InfoLevel), zap.AddCaller())
 }
 
 // progressInterval is how often a long operation logs its progress. A shorter operation logs none.

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"quoin.dev/pkg/plain"
 	"quoin.dev/pkg/settingtext"
 )
 
@@ -60,18 +61,18 @@ func (a *app) normalizeFlags(cmd *cobra.Command, _ []string) (err error) {
 		if f.Value.Type() != "string" || err != nil {
 			return
 		}
-		plain, valueErr := settingtext.Value(f.Value.String())
+		bare, valueErr := settingtext.Value(f.Value.String())
 		if f.Name == "initial-cluster" {
 			var members []string
 			members, valueErr = settingtext.List(f.Value.String())
 			if slices.Contains(members, "") {
-				cmd.PrintErrln("Warning: --initial-cluster has an empty item; check that no member is missing")
+				plain.Fprintln(cmd.ErrOrStderr(), "Warning: --initial-cluster has an empty item; check that no member is missing")
 			}
-			plain = strings.Join(slices.DeleteFunc(members, func(m string) bool { return m == "" }), ",")
+			bare = strings.Join(slices.DeleteFunc(members, func(m string) bool { return m == "" }), ",")
 		}
 		if valueErr != nil {
-			cmd.PrintErrf("Warning: --%s %s is used as given: %v\n", f.Name, f.Value, valueErr)
-		} else if valueErr = f.Value.Set(plain); valueErr != nil {
+			plain.Fprintf(cmd.ErrOrStderr(), "Warning: --%s %s is used as given: %v\n", f.Name, f.Value, valueErr)
+		} else if valueErr = f.Value.Set(bare); valueErr != nil {
 			err = exit(badArguments, fmt.Errorf("--%s %s: %w", f.Name, f.Value, valueErr))
 		}
 	})

@@ -6,7 +6,6 @@ package command
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"os/signal"
@@ -17,6 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/pkg/errwriter"
+	"quoin.dev/pkg/plain"
 	"quoin.dev/pkg/vfs"
 	"quoin.dev/utl/printer"
 	"quoin.dev/utl/storefile"
@@ -120,20 +120,25 @@ func outputError(err error) error {
 
 // report prints err and returns the exit code. It adds the usage text after an invalid invocation, but not if the command ran.
 func (a *app) report(cmd *cobra.Command, err error) exitCode {
-	fmt.Fprintf(a.Stderr, "Error: %v\n", vfs.ExplainAccess(err))
-	if hint := a.commandHint(cmd); hint != "" {
-		fmt.Fprintln(a.Stderr, hint)
+	exit, ran := errors.AsType[*exitError](err)
+	text := vfs.ExplainAccess(err).Error()
+	if ran { // otherwise it is about the command line, and may have a list of suggestions
+		text = plain.Error(text)
 	}
-	if exit, ok := errors.AsType[*exitError](err); ok {
+	plain.Fprintf(a.Stderr, "Error: %s\n", plain.Block(text))
+	if hint := a.commandHint(cmd); hint != "" {
+		plain.Fprintln(a.Stderr, plain.Block(hint))
+	}
+	if ran {
 		return exit.code
 	}
 	if _, usage := errors.AsType[*usageError](err); usage || cmd.Runnable() {
-		fmt.Fprintf(a.Stderr, "%s\n", cmd.UsageString())
+		plain.Fprintf(a.Stderr, "%s\n", plain.Block(cmd.UsageString()))
 	} else {
-		fmt.Fprintf(a.Stderr, "Run '%s --help' for usage.\n", cmd.CommandPath())
+		plain.Fprintf(a.Stderr, "Run '%s --help' for usage.\n", cmd.CommandPath())
 	}
 	if a.Name == etcdutlName { // etcdutl prints the error twice
-		fmt.Fprintf(a.Stderr, "Error: %v\n", err)
+		plain.Fprintf(a.Stderr, "Error: %s\n", plain.Block(text))
 	}
 	return failure
 }

@@ -2,12 +2,12 @@ package command
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"quoin.dev/pkg/plain"
 	"quoin.dev/pkg/settingtext"
 	"quoin.dev/utl/restore"
 	"quoin.dev/utl/storefile"
@@ -137,7 +137,7 @@ func (a *app) hashKVCommand() *cobra.Command {
 				return err
 			}
 			if revision < 0 {
-				fmt.Fprintln(a.Stderr, "Warning: --rev is negative; hashing the latest revision")
+				plain.Fprintln(a.Stderr, "Warning: --rev is negative; hashing the latest revision")
 				revision = 0
 			}
 			hash, err := storefile.ReadHashKV(storefile.Find(args[0]), revision, a.fileOptions())

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/api/version"
+	"quoin.dev/pkg/plain"
 )
 
 // etcdutlName is the program name that selects exact compatibility with etcdutl.
@@ -19,10 +20,10 @@ func (a *app) versionCommand() *cobra.Command {
 		Example: examples(a.Name, "version"),
 		Args:    ignoreArgs,
 		Run: func(*cobra.Command, []string) {
-			fmt.Fprintf(a.Stdout, "etcdutl version: %s\n", version.API)
-			fmt.Fprintf(a.Stdout, "API version: %s\n", version.API[:strings.LastIndexByte(version.API, '.')])
+			plain.Fprintf(a.Stdout, "etcdutl version: %s\n", version.API)
+			plain.Fprintf(a.Stdout, "API version: %s\n", version.API[:strings.LastIndexByte(version.API, '.')])
 			if a.Name != etcdutlName {
-				fmt.Fprintf(a.Stdout, "quoinutl version: %s\n", version.Product)
+				plain.Fprintf(a.Stdout, "quoinutl version: %s\n", version.Product)
 			}
 		},
 	}
@@ -36,7 +37,7 @@ func (a *app) helpCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			about, rest, err := cmd.Root().Find(args)
 			if about == nil || err != nil || len(rest) > 0 {
-				fmt.Fprint(a.Stderr, cmd.Root().UsageString())
+				plain.Fprintf(a.Stderr, "%s", plain.Block(cmd.Root().UsageString()))
 				return failed(fmt.Errorf("unknown help topic %q", strings.Join(args, " ")))
 			}
 			about.InitDefaultHelpFlag()

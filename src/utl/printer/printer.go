@@ -15,6 +15,7 @@ import (
 	"github.com/olekukonko/tablewriter"
 	"github.com/olekukonko/tablewriter/tw"
 
+	"quoin.dev/pkg/plain"
 	"quoin.dev/pkg/yamldoc"
 )
 
@@ -80,14 +81,14 @@ func (p *Printer) PrintAll(records []Record) error {
 	case "fields":
 		for _, r := range records {
 			for _, f := range r.Fields() {
-				fmt.Fprintf(out, "%q : %v\n", f.Name, f.Value)
+				plain.Fprintf(out, "%q : %v\n", f.Name, f.Value)
 			}
 		}
 	case "table":
 		err = drawTable(out, records)
 	default:
 		for _, r := range records {
-			fmt.Fprintln(out, strings.Join(texts(r), ", "))
+			plain.Fprintln(out, strings.Join(texts(r), ", "))
 		}
 	}
 	if err != nil {
@@ -98,7 +99,7 @@ func (p *Printer) PrintAll(records []Record) error {
 
 func texts(r Record) (out []string) {
 	for _, f := range r.Fields() {
-		out = append(out, f.String())
+		out = append(out, plain.Line(f.String()))
 	}
 	return out
 }

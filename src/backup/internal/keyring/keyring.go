@@ -14,6 +14,7 @@ import (
 
 	"filippo.io/age"
 
+	"quoin.dev/pkg/plain"
 	"quoin.dev/pkg/textencoding"
 )
 
@@ -165,7 +166,7 @@ func Generate(name string) (publicKey string, err error) {
 		return "", err
 	}
 	publicKey = identity.Recipient().String()
-	_, err = fmt.Fprintf(f, "# public key: %s\n# fingerprint: %s\n%s\n", publicKey, Fingerprint(publicKey), identity)
+	_, err = plain.Fprintf(f, "# public key: %s\n# fingerprint: %s\n%s\n", publicKey, Fingerprint(publicKey), identity)
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return "", errors.Join(err, os.Remove(name))
 	}

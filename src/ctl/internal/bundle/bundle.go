@@ -25,6 +25,7 @@ import (
 	"quoin.dev/ctl/internal/runbook"
 	"quoin.dev/ctl/printer"
 	"quoin.dev/pkg/human"
+	"quoin.dev/pkg/plain"
 )
 
 // MaxCPUProfile is the longest CPU profile that members record.
@@ -202,11 +203,11 @@ func (c *collector) collectMember(ctx context.Context, p *runbook.Progress, m ad
 		c.missing = append(c.missing, m.Name()+": "+gap)
 	}
 	c.mu.Unlock()
-	text := fmt.Sprintf("%s: %d files", m.Name(), got)
+	text := plain.Sprintf("%s: %d files", m.Name(), got)
 	for _, gap := range gaps {
-		text += "\n  missing " + gap
+		text += plain.Sprintf("\n  missing %s", gap)
 	}
-	p.Printf("%s", text)
+	p.Printf("%s", plain.Block(text))
 }
 
 // describeGaps returns one line for each reason why items are missing.

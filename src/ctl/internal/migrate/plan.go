@@ -103,6 +103,9 @@ func (r *rehearser) printPlan() {
 		r.runner.Printf("  %d. %s", i+1, step)
 	}
 	if len(r.result.Rollback) > 0 {
-		r.runner.Printf("\nThe way back:\n  %s", strings.Join(r.result.Rollback, "\n  "))
+		r.runner.Printf("\nThe way back:")
+	}
+	for _, text := range r.result.Rollback {
+		r.runner.Printf("  %s", text)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"quoin.dev/ctl/internal/admin"
 	"quoin.dev/ctl/internal/top"
 	"quoin.dev/pkg/human"
+	"quoin.dev/pkg/plain"
 )
 
 const (
@@ -49,13 +50,13 @@ func (r *reclaimer) printMembers() {
 		r.Printf("Writes are blocked by a NOSPACE alarm.\n")
 	}
 	table := tabwriter.NewWriter(r.Out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "MEMBER\tDB SIZE\tIN USE\tQUOTA\tSTATE")
+	plain.Fprintf(table, "MEMBER\tDB SIZE\tIN USE\tQUOTA\tSTATE\n")
 	for _, m := range r.members {
 		sizes := "-\t-\t-"
 		if s := m.Status; s != nil {
 			sizes = size(s.DbSize) + "\t" + size(s.DbSizeInUse) + "\t" + quota(m)
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\n", m.Name(), sizes, state(m))
+		plain.Fprintf(table, "%s\t%s\t%s\n", m.Name(), plain.Block(sizes), state(m))
 	}
 	table.Flush()
 }
@@ -81,7 +82,7 @@ func (r *reclaimer) printLargest() {
 		return
 	}
 	table := tabwriter.NewWriter(r.Out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "\nLARGEST PREFIXES AND KEYS\tKEYS\tCURRENT\tHISTORY")
+	plain.Fprintf(table, "\nLARGEST PREFIXES AND KEYS\tKEYS\tCURRENT\tHISTORY\n")
 	space := top.NewReport(top.Sample{Space: r.space}, top.ByShare, largestRows).Space
 	space.Total.Text = "(all)"
 	for _, e := range append(space.Largest, space.Total) {
@@ -89,7 +90,7 @@ func (r *reclaimer) printLargest() {
 		if space.Total.Revisions == 0 { // a scan sees only the current keys
 			history = "unknown"
 		}
-		fmt.Fprintf(table, "%s\t%d\t%s\t%s\n", e.Text, e.Keys, size(e.LiveBytes), history)
+		plain.Fprintf(table, "%s\t%d\t%s\t%s\n", e.Text, e.Keys, size(e.LiveBytes), history)
 	}
 	table.Flush()
 	if full := r.targets.Where(func(m admin.Member) bool { return exceeds(space.Total.LiveBytes, m, tightPercent) }); len(full) > 0 {

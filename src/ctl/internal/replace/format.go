@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"quoin.dev/pkg/plain"
 )
 
 // A line is a setting, or a comment if it has no flag.
@@ -29,10 +31,14 @@ func (r *replacer) usesYAML() bool {
 func formatEnvironment(lines []line) string {
 	var b strings.Builder
 	for _, l := range lines {
-		if l.flag == "" {
-			fmt.Fprintf(&b, "# %s\n", l.text)
-		} else {
-			fmt.Fprintf(&b, "ETCD_%s=%s\n", strings.ToUpper(strings.ReplaceAll(l.flag, "-", "_")), quote(l.text))
+		variable := "ETCD_" + strings.ToUpper(strings.ReplaceAll(l.flag, "-", "_"))
+		switch {
+		case l.flag == "":
+			plain.Fprintf(&b, "# %s\n", l.text)
+		case strings.Contains(l.text, "\n"):
+			plain.Fprintf(&b, "# Set %s by hand, because its value has a line break: %s\n", variable, l.text)
+		default:
+			fmt.Fprintf(&b, "%s=%s\n", variable, quote(l.text))
 		}
 	}
 	return b.String()
@@ -58,7 +64,7 @@ func formatYAML(lines []line) string {
 		}
 		switch key := tlsFlag.FindStringSubmatch(l.flag); {
 		case l.flag == "":
-			fmt.Fprintf(&b, "# %s\n", l.text)
+			plain.Fprintf(&b, "# %s\n", l.text)
 		case key == nil:
 			fmt.Fprintf(&b, "%s: %s\n", l.flag, value)
 		case strings.HasPrefix(l.flag, "peer-"):

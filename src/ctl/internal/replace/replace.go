@@ -18,6 +18,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/admin"
 	"quoin.dev/ctl/internal/runbook"
+	"quoin.dev/pkg/plain"
 )
 
 // Cluster is the part of admin.Cluster that Run uses.
@@ -82,7 +83,7 @@ func Run(ctx context.Context, cluster Cluster, runner *runbook.Runner, o Options
 	case err != nil:
 		return err
 	case !done && r.needsStart():
-		r.Printf("The new member would have these settings:\n\n%s", strings.TrimSuffix(r.settings(), "\n"))
+		r.Printf("The new member would have these settings:\n\n%s", plain.Block(strings.TrimSuffix(r.settings(), "\n")))
 	case !done:
 	case complete:
 		r.journal.forget(r.record)

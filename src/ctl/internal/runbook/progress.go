@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"quoin.dev/ctl/progress"
+	"quoin.dev/pkg/plain"
 )
 
 const (
@@ -56,7 +57,7 @@ func (p *Progress) heartbeat(stop <-chan struct{}) {
 			return
 		case <-tick.C:
 			p.mu.Lock()
-			fmt.Fprintln(p.runner.Err, p.describe(0))
+			plain.Fprintln(p.runner.Err, p.describe(0))
 			p.mu.Unlock()
 		}
 	}
@@ -74,7 +75,7 @@ func (p *Progress) Detail(format string, args ...any) {
 
 // Printf prints indented lines that stay.
 func (p *Progress) Printf(format string, args ...any) {
-	p.Verbatim(indent + strings.ReplaceAll(fmt.Sprintf(format, args...), "\n", "\n"+indent) + "\n")
+	p.Verbatim(indent + strings.ReplaceAll(plain.Sprintf(format, args...), "\n", "\n"+indent) + "\n")
 }
 
 // Verbatim prints text that the operator copies.
@@ -82,7 +83,7 @@ func (p *Progress) Verbatim(text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.line.Stop()
-	fmt.Fprint(p.runner.Out, text)
+	plain.Fprintf(p.runner.Out, "%s", plain.Block(text))
 	p.line = progress.Start(p.runner.Err, p.describe)
 }
 

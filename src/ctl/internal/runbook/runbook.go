@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
+
+	"quoin.dev/pkg/plain"
 )
 
 // ErrDeclined means that the operator did not confirm the plan.
@@ -36,7 +38,7 @@ type Step struct {
 }
 
 // Printf prints a line.
-func (r *Runner) Printf(format string, args ...any) { fmt.Fprintf(r.Out, format+"\n", args...) }
+func (r *Runner) Printf(format string, args ...any) { plain.Fprintf(r.Out, format+"\n", args...) }
 
 // Command formats a command for advice.
 func (r *Runner) Command(format string, args ...any) string {

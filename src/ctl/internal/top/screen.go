@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/olekukonko/tablewriter/pkg/twwidth"
+
+	"quoin.dev/pkg/plain"
 )
 
 // Windows are the periods that the live views offer. The last one is the longest that a member keeps.
@@ -114,7 +116,7 @@ func (s *Screen) Frame(width, height int) string {
 	lines = append(lines[:max(height-1, 0)], s.footer(width))
 	var out strings.Builder
 	for i, l := range lines {
-		text := clip(l.text, width)
+		text := clip(plain.Line(l.text), width)
 		if l.style == inverted {
 			text += strings.Repeat(" ", max(width-twwidth.Width(text), 0))
 		}

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/olekukonko/tablewriter/pkg/twwidth"
+
+	"quoin.dev/pkg/plain"
 )
 
 const (
@@ -29,14 +31,14 @@ const (
 // WriteText prints a report once. width is that of the terminal, or 0 for no limit.
 func (r *Report) WriteText(w io.Writer, section Section, width int) error {
 	var out strings.Builder
-	out.WriteString(r.Summary() + "\n")
+	plain.Fprintln(&out, r.Summary())
 	for _, remark := range r.Remarks() {
-		out.WriteString(remark + "\n")
+		plain.Fprintln(&out, remark)
 	}
 	for _, t := range r.Tables(section) {
 		out.WriteByte('\n')
 		for _, l := range t.Head(len(t.Rows)).lines(cmp.Or(width, math.MaxInt)) {
-			out.WriteString(l.text + "\n")
+			plain.Fprintln(&out, l.text)
 		}
 	}
 	_, err := io.WriteString(w, out.String())
