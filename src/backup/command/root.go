@@ -58,7 +58,7 @@ func Run(ctx context.Context, p Process) int {
 		err = fmt.Errorf("interrupted: %w", err)
 	}
 	if err = errors.Join(err, out.Err()); err != nil {
-		plain.Fprintf(p.Stderr, "Error: %s\n", plain.Error(vfs.ExplainAccess(err).Error()))
+		plain.Fprintf(p.Stderr, "Error: %s\n", plain.Message(vfs.ExplainAccess(err).Error()))
 		return 1
 	}
 	return 0

@@ -51,10 +51,10 @@ func (a *app) explain(err error, endpoints ...string) string {
 		text += "; authenticate with --user"
 	}
 	if a.Name == etcdctlName && text != err.Error() {
-		a.envLogger().Warn(plain.Error(text))
+		a.envLogger().Warn(text)
 		text = err.Error()
 	}
-	return plain.Error(text)
+	return plain.Message(text)
 }
 
 // checkLeader returns an error that says why the client's endpoints cannot serve requests that need a quorum. It returns nil if

@@ -44,8 +44,8 @@ func isControl(r rune) bool {
 	return unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
 }
 
-// Error returns the text of an error as one line. The lines of joined errors become a list.
-func Error(text string) string { return Line(lineBreaks.Replace(strings.TrimSpace(text))) }
+// Message returns the text of an error as one line. The lines of joined errors become a list.
+func Message(text string) string { return Line(lineBreaks.Replace(strings.TrimSpace(text))) }
 
 var lineBreaks = strings.NewReplacer(":\n", ": ", "\n", "; ")
 

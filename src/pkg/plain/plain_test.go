@@ -21,7 +21,7 @@ func TestArgumentsStayText(t *testing.T) {
 		"errors and lists":   {plain.Sprintf("%v %v", errors.New("a\nb"), []string{"\x00"}), `a\nb [\x00]`},
 		"verbs and widths":   {plain.Sprintf("%-3s|%*d|%04x|%q|%.1f|%v", "a", 3, 1, uint64(255), "\n", 1.25, time.Second), `a  |  1|00ff|"\n"|1.2|1s`},
 		"a block":            {plain.Sprintf("%s", plain.Block("a\n\tb\x1b")), "a\n\tb" + `\x1b`},
-		"errors, joined":     {plain.Error("failed:\na\nb\r\x1b\n"), `failed: a; b\r\x1b`},
+		"errors, joined":     {plain.Message("failed:\na\nb\r\x1b\n"), `failed: a; b\r\x1b`},
 		"a replacement sign": {plain.Line("\ufffd"), "\ufffd"},
 	} {
 		if c.got != c.want {

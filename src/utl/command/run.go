@@ -123,7 +123,7 @@ func (a *app) report(cmd *cobra.Command, err error) exitCode {
 	exit, ran := errors.AsType[*exitError](err)
 	text := vfs.ExplainAccess(err).Error()
 	if ran { // otherwise it is about the command line, and may have a list of suggestions
-		text = plain.Error(text)
+		text = plain.Message(text)
 	}
 	plain.Fprintf(a.Stderr, "Error: %s\n", plain.Block(text))
 	if hint := a.commandHint(cmd); hint != "" {

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"quoin.dev/pkg/plain"
 )
 
 // noArgs rejects all positional arguments. Ignoring one could do what the user did not intend.
@@ -19,7 +21,7 @@ func noArgs(cmd *cobra.Command, args []string) error {
 // ignoreArgs is noArgs for the commands whose arguments etcdutl ignores. It only warns.
 func ignoreArgs(cmd *cobra.Command, args []string) error {
 	if err := noArgs(cmd, args); err != nil {
-		cmd.PrintErrln("Warning:", err)
+		plain.Fprintln(cmd.ErrOrStderr(), "Warning:", err)
 	}
 	return nil
 }
