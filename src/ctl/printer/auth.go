@@ -73,11 +73,20 @@ func (s *simple) RoleGet(role string, r *pb.AuthRoleGetResponse) error {
 		plain.Fprintln(s.out, part.title)
 		for _, p := range r.GetPerm() {
 			if p.GetPermType() == part.kind || p.GetPermType() == client.PermReadWrite {
-				plain.Fprintf(s.out, "\t%s\n", formatRange(p.GetKey(), p.GetRangeEnd(), asIs))
+				s.permissionRange(p)
 			}
 		}
 	}
 	return s.out.Flush()
+}
+
+// permissionRange keeps the NUL byte with which the range of all keys begins, for scripts that know it from etcdctl.
+func (s *simple) permissionRange(p *authpb.Permission) {
+	text := formatRange(p.GetKey(), p.GetRangeEnd(), asIs)
+	if allKeys := string(p.GetKey()) == "\x00" && string(p.GetRangeEnd()) == "\x00"; s.terminal || !allKeys {
+		text = plain.Line(text)
+	}
+	s.out.WriteString("\t" + text + "\n")
 }
 
 func (s *simple) Verdict(v Verdict) error {

@@ -54,6 +54,7 @@ func TestVerdictAboutAllKeys(t *testing.T) {
 func TestIntervalsOfPermissions(t *testing.T) {
 	for _, c := range []struct{ key, end, want string }{
 		{"a", "", "a"}, {"a", "b", "[a, b) (prefix a)"}, {"a", "c", "[a, c)"}, {"a", "\x00", "[a, <open ended>"},
+		{"\x00", "\x00", "[\x00, <open ended>"}, {"a\n\x1b", "", `a\n\x1b`},
 		{"", "\x00", "[, <open ended>"}, {"\xff", "\x00", `[\xff, <open ended> (prefix \xff)`}, {"k\xff", "l", `[k\xff, l) (prefix k\xff)`},
 	} {
 		var out bytes.Buffer

@@ -17,7 +17,7 @@ func checkUnusedVolume(own string, mounts []string) error {
 		if isEmptyVolume(volume) && mountOf(own, mounts) == mountOf(filepath.Dir(volume), mounts) {
 			return fmt.Errorf("member: refusing to start empty in %s, because it would be deleted with the container, while the volume at %s stays unused. "+
 				"To use that volume, run the drop-in image, which has etcd's user and paths; or set --data-dir=%[2]s and give the volume to UID %d "+
-				"with `chown %[3]d:%d`. To keep the data in the container, remove that mount or set %s to an empty string",
+				"with `chown %[3]d:%d %[2]s`. To keep the data in the container, remove that mount or set %[5]s to an empty string",
 				own, volume, os.Geteuid(), os.Getegid(), etcdDirsVariable)
 		}
 	}
