@@ -136,3 +136,23 @@ func TestLoadDoesNotTakeOtherKeysForItsOwn(t *testing.T) {
 		})
 	}
 }
+
+// A key that other v2 requests create, change or delete meanwhile is not mistaken for another application's.
+func TestBusyKeysCanBeSetAndDeleted(t *testing.T) {
+	s := open(t)
+	var writers sync.WaitGroup
+	for writer := range 16 {
+		writers.Go(func() {
+			for i := range 20 {
+				r := store.Request{Path: "/d/e/k", Action: store.Set}
+				if writer == 0 && i%4 == 3 {
+					r = store.Request{Path: "/d", Action: store.Delete, Recursive: true}
+				}
+				if _, err := s.Change(within(t), r); err != nil {
+					t.Errorf("%s: %v", r.Action, err)
+				}
+			}
+		})
+	}
+	writers.Wait()
+}
