@@ -14,8 +14,8 @@ import (
 func TestToolsPrintPlainText(t *testing.T) {
 	unescaped := regexp.MustCompile(`\b(fmt\.(Fprint\w*\([^&]|Print)|cmd\.Print).*`)
 	exempt := []string{
-		"src/ctl/internal/console/", // writes to browsers
-		"src/utl/command/recover.go", "src/utl/internal/recovery/", "src/utl/internal/salvage/",
+		"src/ctl/internal/console/",          // writes to browsers
+		"src/utl/internal/salvage/locate.go", // writes to a hash
 	}
 	for _, tool := range []string{"src/backup", "src/ctl", "src/utl"} {
 		for _, name := range filesBelow(t, tool, ".go") {

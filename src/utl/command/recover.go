@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"quoin.dev/pkg/plain"
 	"quoin.dev/utl/internal/recovery"
 )
 
@@ -121,7 +122,7 @@ func (a *app) recover(f recoverFlags) error {
 		return failed(r.Refusal())
 	case r.Report.Needless:
 	case f.dryRun:
-		fmt.Fprintln(text, "\nThis was a dry run: nothing was changed.")
+		plain.Fprintf(text, "\nThis was a dry run: nothing was changed.\n")
 		return nil
 	case !f.yes && !a.confirm(fmt.Sprintf("Force a new cluster from %s?", r.Report.Survivors[0].Name)):
 		return failed(errors.New("canceled: nothing was changed"))
@@ -140,7 +141,7 @@ func (a *app) confirm(question string) bool {
 	if a.Terminal == nil {
 		return true
 	}
-	fmt.Fprintf(a.Stderr, "\n%s [y/N] ", question)
+	plain.Fprintf(a.Stderr, "\n%s [y/N] ", question)
 	line, _ := bufio.NewReader(a.Terminal).ReadString('\n') // the end of the input means no
 	answer := strings.ToLower(strings.TrimSpace(line))
 	return answer == "y" || answer == "yes"

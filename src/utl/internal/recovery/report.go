@@ -2,13 +2,13 @@ package recovery
 
 import (
 	"encoding/json"
-	"fmt"
 	"io"
 	"slices"
 	"strings"
 	"text/tabwriter"
 
 	"quoin.dev/pkg/human"
+	"quoin.dev/pkg/plain"
 	"quoin.dev/server/membership"
 )
 
@@ -97,32 +97,32 @@ func (r *Report) WritePlan(w io.Writer) {
 	best := r.Survivors[0]
 	switch {
 	case r.Needless:
-		fmt.Fprintf(w, "%s is already the only member of its cluster. There is nothing to change.\n", best.Name)
+		plain.Fprintf(w, "%s is already the only member of its cluster. There is nothing to change.\n", best.Name)
 		return
 	case len(r.Survivors) > 1 && r.Survivors[1].Position == best.Position:
-		fmt.Fprintf(w, "%s has the most data, as does %s. Only one may be recovered: %s.\n", best.Name, r.Survivors[1].Name, best.Name)
+		plain.Fprintf(w, "%s has the most data, as does %s. Only one may be recovered: %s.\n", best.Name, r.Survivors[1].Name, best.Name)
 	case len(r.Survivors) > 1:
-		fmt.Fprintf(w, "%s has the most data.\n", best.Name)
+		plain.Fprintf(w, "%s has the most data.\n", best.Name)
 	}
 	if best.DataDir == "" {
 		return
 	}
-	fmt.Fprintln(w, "Plan:")
+	plain.Fprintln(w, "Plan:")
 	if r.Copy != "" {
-		fmt.Fprintf(w, "  - Copy the data of %s (%s) to %s.\n", best.Name, human.Bytes(uint64(r.CopyBytes)), r.Copy)
+		plain.Fprintf(w, "  - Copy the data of %s (%s) to %s.\n", best.Name, human.Bytes(uint64(r.CopyBytes)), r.Copy)
 	}
 	if len(r.Removes) > 0 {
-		fmt.Fprintf(w, "  - Remove %s from the cluster.\n", names(r.Removes))
+		plain.Fprintf(w, "  - Remove %s from the cluster.\n", names(r.Removes))
 	}
-	fmt.Fprintf(w, "  - Make %s the only voting member. It keeps its keys, its ID and the cluster ID.\n", best.Name)
-	fmt.Fprintln(w, "  - Raise the revision and compact the history, so that watchers re-list and no revision is used twice.")
+	plain.Fprintf(w, "  - Make %s the only voting member. It keeps its keys, its ID and the cluster ID.\n", best.Name)
+	plain.Fprintln(w, "  - Raise the revision and compact the history, so that watchers re-list and no revision is used twice.")
 	r.writeWarnings(w)
 }
 
 func (r *Report) writeSurvivors(w io.Writer) {
-	fmt.Fprintf(w, "Survivors of cluster %s:\n", r.ClusterID)
+	plain.Fprintf(w, "Survivors of cluster %s:\n", r.ClusterID)
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "  MEMBER\tID\tROLE\tPOSITION (TERM/INDEX)\tDATA DIRECTORY")
+	plain.Fprintf(table, "  MEMBER\tID\tROLE\tPOSITION (TERM/INDEX)\tDATA DIRECTORY\n")
 	for _, s := range r.Survivors {
 		role, dir := "voter", s.DataDir
 		if s.Learner {
@@ -131,32 +131,32 @@ func (r *Report) writeSurvivors(w io.Writer) {
 		if dir == "" {
 			dir = "on another machine"
 		}
-		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%s\n", s.Name, s.ID, role, s.Position, dir)
+		plain.Fprintf(table, "  %s\t%s\t%s\t%s\t%s\n", s.Name, s.ID, role, s.Position, dir)
 	}
 	_ = table.Flush() // the caller checks w
-	fmt.Fprintln(w)
+	plain.Fprintln(w)
 }
 
 func (r *Report) writeWarnings(w io.Writer) {
 	best := r.Survivors[0]
 	if best.Corrupt {
-		fmt.Fprintf(w, "\nWarning: %s has a CORRUPT alarm: its data differs from that of its peers. Prefer another survivor, or a backup.\n", best.Name)
+		plain.Fprintf(w, "\nWarning: %s has a CORRUPT alarm: its data differs from that of its peers. Prefer another survivor, or a backup.\n", best.Name)
 	}
 	if len(r.Removes) == 0 {
 		return
 	}
 	if unseen := slices.DeleteFunc(slices.Clone(r.Removes), r.survives); r.Quorum {
-		fmt.Fprintln(w, "\nThese survivors are a majority of the voting members. If they can start and reach each other, start them instead.")
+		plain.Fprintf(w, "\nThese survivors are a majority of the voting members. If they can start and reach each other, start them instead.\n")
 	} else if len(unseen) > 0 {
-		fmt.Fprintf(w, "\nWrites that reached only %s are lost, even if they were acknowledged.\n", names(unseen))
-		fmt.Fprintf(w, "If another member still has its data, stop it and compare first. On its machine, run:\n"+
+		plain.Fprintf(w, "\nWrites that reached only %s are lost, even if they were acknowledged.\n", names(unseen))
+		plain.Fprintf(w, "If another member still has its data, stop it and compare first. On its machine, run:\n"+
 			"  quoinutl recover --data-dir DATA_DIR --dry-run --compare %s\n", human.ShellWord(r.positions()))
 	}
 	if r.paused {
-		fmt.Fprintln(w, "\nMake sure that no majority of the old members can return with their data. It would form a second cluster.")
+		plain.Fprintf(w, "\nMake sure that no majority of the old members can return with their data. It would form a second cluster.\n")
 		return
 	}
-	fmt.Fprintf(w, "\nMake sure that %s cannot start again with the old settings. A majority of the old members would form a second cluster.\n",
+	plain.Fprintf(w, "\nMake sure that %s cannot start again with the old settings. A majority of the old members would form a second cluster.\n",
 		names(r.Removes))
 }
 
@@ -178,7 +178,7 @@ func (r *Report) positions() string {
 func (r *Report) WriteNextSteps(w io.Writer) {
 	best := r.Survivors[0]
 	if r.Recovered {
-		fmt.Fprintf(w, "\nDone. %s is now a cluster of one member.\n", best.Name)
+		plain.Fprintf(w, "\nDone. %s is now a cluster of one member.\n", best.Name)
 	}
 	if r.paused {
 		r.writeStepsAfterPause(w)
@@ -188,27 +188,27 @@ func (r *Report) WriteNextSteps(w io.Writer) {
 	if best.WALDir != "" {
 		dirs += " and " + best.WALDir
 	}
-	fmt.Fprintf(w, "\nNext steps:\n  1. Start %s with its usual settings and no extra flag. Its data is in %s. For the quoin service:\n"+
+	plain.Fprintf(w, "\nNext steps:\n  1. Start %s with its usual settings and no extra flag. Its data is in %s. For the quoin service:\n"+
 		"       systemctl start quoin\n", best.Name, dirs)
 	ctl := "quoinctl"
 	if len(best.clientURLs) > 0 { // a flag would conflict with an exported variable
 		ctl = "ETCDCTL_ENDPOINTS=" + shellList(best.clientURLs) + " " + ctl
 	}
-	fmt.Fprintf(w, "  2. %s Use the new addresses below too.\n", best.checkAddress())
-	fmt.Fprintln(w, "  3. Add members one at a time, each with an empty data directory. Until then, the cluster tolerates no failure.\n"+
-		"     With TLS or authentication, first export ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY or ETCDCTL_USER as usual:")
+	plain.Fprintf(w, "  2. %s Use the new addresses below too.\n", best.checkAddress())
+	plain.Fprintf(w, "  3. Add members one at a time, each with an empty data directory. Until then, the cluster tolerates no failure.\n"+
+		"     With TLS or authentication, first export ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY or ETCDCTL_USER as usual:\n")
 	for _, args := range r.replacements() {
-		fmt.Fprintf(w, "       %s member replace %s\n", ctl, args)
+		plain.Fprintf(w, "       %s member replace %s\n", ctl, args)
 	}
 	if r.Recovered && r.Copy != "" {
-		fmt.Fprintf(w, "  4. Take a snapshot, and then delete the copy: %s\n", r.Copy)
+		plain.Fprintf(w, "  4. Take a snapshot, and then delete the copy: %s\n", r.Copy)
 	}
 }
 
 // checkAddress is a step. The data directory has only the member list; the running member also knows its settings.
-func (m Member) checkAddress() string {
-	return fmt.Sprintf("If %s is no longer at %s, no member can join it.\n"+
-		"     Then run `quoinctl status`, and the `member update` command that it prints.", m.Name, strings.Join(m.PeerURLs, ","))
+func (m Member) checkAddress() plain.Block {
+	return plain.Block(plain.Sprintf("If %s is no longer at %s, no member can join it.\n"+
+		"     Then run `quoinctl status`, and the `member update` command that it prints.", m.Name, strings.Join(m.PeerURLs, ",")))
 }
 
 // replacements returns the arguments of `member replace` for each removed member. Standbys come last, since they use up --max-learners.
@@ -239,13 +239,13 @@ func (r *Report) ambiguous(url string) bool { return slices.Contains(r.Survivors
 func shellList(urls []string) string { return human.ShellWord(strings.Join(urls, ",")) }
 
 func (r *Report) writeStepsAfterPause(w io.Writer) {
-	fmt.Fprintf(w, "\n%s resumes now, and the other members join it by themselves.\n", r.Survivors[0].Name)
+	plain.Fprintf(w, "\n%s resumes now, and the other members join it by themselves.\n", r.Survivors[0].Name)
 	if !r.Recovered {
 		return
 	}
-	fmt.Fprintln(w, "\nNext steps:\n  1. "+r.Survivors[0].checkAddress())
+	plain.Fprintf(w, "\nNext steps:\n  1. %s\n", r.Survivors[0].checkAddress())
 	if r.Copy != "" {
-		fmt.Fprintf(w, "  2. Take a snapshot. The copy in %s stays until you delete it.\n", r.Copy)
+		plain.Fprintf(w, "  2. Take a snapshot. The copy in %s stays until you delete it.\n", r.Copy)
 	}
 }
 

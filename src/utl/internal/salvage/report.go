@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"unicode/utf8"
+
+	"quoin.dev/pkg/plain"
 )
 
 // Report says what a salvage found, used and lost. A key that it does not list has the value and the lease that it had in the
@@ -106,20 +108,20 @@ func (r *Report) WriteText(w io.Writer) error {
 	}
 	writeList(out, "Other losses", r.Losses, len(r.Losses))
 	writeList(out, "Notes", r.Notes, len(r.Notes))
-	fmt.Fprintf(out, "Salvaged keys: %d, at revision %d. ", r.KeyCount, r.Revision)
+	plain.Fprintf(out, "Salvaged keys: %d, at revision %d. ", r.KeyCount, r.Revision)
 	switch {
 	case !r.Lossless:
-		fmt.Fprintf(out, "Data may be lost; see above.\nThe member starts at revision %d. Earlier revisions are compacted, so watchers re-list.\n",
+		plain.Fprintf(out, "Data may be lost; see above.\nThe member starts at revision %d. Earlier revisions are compacted, so watchers re-list.\n",
 			r.StartRevision)
 	case r.Verified:
-		fmt.Fprintln(out, "Nothing is lost.")
+		plain.Fprintln(out, "Nothing is lost.")
 	default:
-		fmt.Fprintln(out, "No loss was found, but the contents could not be verified.")
+		plain.Fprintln(out, "No loss was found, but the contents could not be verified.")
 	}
 	if r.OutputDir == "" {
-		fmt.Fprintln(out, "This was a dry run: no data directory was created.")
+		plain.Fprintln(out, "This was a dry run: no data directory was created.")
 	} else {
-		fmt.Fprintf(out, "Wrote %s. Put it in place with this command, which keeps the original, and start the member as usual:\n  %s\n"+
+		plain.Fprintf(out, "Wrote %s. Put it in place with this command, which keeps the original, and start the member as usual:\n  %s\n"+
 			"If that disk is failing, point the member's settings at the new files instead.\n", r.OutputDir, r.swap)
 	}
 	return out.Flush()
@@ -146,14 +148,14 @@ func writeList[T any](out io.Writer, title string, items []T, total int) {
 	if total == 0 {
 		return
 	}
-	fmt.Fprintf(out, "%s:\n", title)
+	plain.Fprintf(out, "%s:\n", title)
 	for _, item := range items[:min(total, textItems)] {
-		fmt.Fprintf(out, "  %v\n", item)
+		plain.Fprintf(out, "  %v\n", item)
 	}
 	if total > textItems {
-		fmt.Fprintf(out, "  and %d more; to list all, run again with --dry-run -w json instead of --output-dir\n", total-textItems)
+		plain.Fprintf(out, "  and %d more; to list all, run again with --dry-run -w json instead of --output-dir\n", total-textItems)
 	}
-	fmt.Fprintln(out)
+	plain.Fprintln(out)
 }
 
 type keyJSON struct {
@@ -170,7 +172,7 @@ func (r *Report) WriteJSON(w io.Writer) error {
 		return err
 	}
 	out := bufio.NewWriter(w)
-	fmt.Fprintf(out, `%s,"keys":[`, head[:len(head)-1])
+	out.WriteString(string(head[:len(head)-1]) + `,"keys":[`)
 	separator := ""
 	for _, k := range r.Keys {
 		item := keyJSON{Key: k.Name, Reason: k.Reason, Revision: k.Revision}
@@ -181,10 +183,10 @@ func (r *Report) WriteJSON(w io.Writer) error {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(out, "%s\n%s", separator, line)
+		out.WriteString(separator + "\n" + string(line))
 		separator = ","
 	}
-	fmt.Fprintln(out, "]}")
+	out.WriteString("]}\n")
 	return out.Flush()
 }
 
