@@ -10,15 +10,15 @@ import (
 )
 
 // LatestRelease is the commit of the latest release.
-const LatestRelease = "8706af1"
+const LatestRelease = "6d60147"
 
 // Release is a released version of this repository.
 type Release struct{ Version, Commit string }
 
 // Releases lists the releases that the lab mixes with the checkout, the latest first.
-var Releases = []Release{{"0.5.0", LatestRelease}, {"0.4.0", "dfa7c95"}}
+var Releases = []Release{{"0.6.0", LatestRelease}, {"0.5.0", "8706af1"}}
 
-// Name returns what the lab calls the server of the release, such as quoin-0.4.0.
+// Name returns what the lab calls the server of the release, such as quoin-0.5.0.
 func (r Release) Name() string { return "quoin-" + r.Version }
 
 // ErrNoHistory means that the checkout is shallow, or not a Git repository.
