@@ -2,6 +2,7 @@ package corrupt
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -16,6 +17,9 @@ import (
 const (
 	// restFactor is the least pause after a round, as a multiple of the time that its hashes took. It keeps them below 1% of a core.
 	restFactor = 150
+	// etcd applies nothing while it hashes. So the pause grows with the square of such a stall, up to maxEtcdPause: one of 1,000
+	// etcdStallUnit is followed by 1,000 times its length.
+	etcdStallUnit, maxEtcdPause = time.Millisecond, time.Hour
 	// findingPause is the least pause after a difference was reported. It lasts until a repair or an operator ends it.
 	findingPause = time.Minute
 )
@@ -42,8 +46,10 @@ type position struct {
 type continuousRound struct {
 	keys   *comparison
 	states *stateRound
-	// cost is how long hashing has kept the busiest member.
-	cost time.Duration
+	// keysCompared counts the peers whose hash was comparable, including those that are ignored.
+	keysCompared int
+	// rest is the pause that the round's hashes call for.
+	rest time.Duration
 }
 
 func (c *Checker) runContinuous(ctx context.Context) {
@@ -78,7 +84,7 @@ func (k *continuous) check(ctx context.Context) (pause time.Duration) {
 			k.h.Logger.Debug("skipped a comparison with the peers", zap.Error(err))
 			return pause
 		}
-		pause += restFactor * r.cost
+		pause += r.rest
 		diverged := r.diverged()
 		if len(diverged) == 0 {
 			k.noteAgreement(r)
@@ -116,18 +122,21 @@ func (k *continuous) round(ctx context.Context, at position) (*continuousRound, 
 		at.revision = latestRevision // see nextRevision
 	}
 	r := &continuousRound{states: states}
-	if r.keys, r.cost, err = k.timedTally(ctx, at.revision); err != nil {
+	if r.keys, r.rest, err = k.timedTally(ctx, at.revision); err != nil {
 		return nil, err
 	}
 	if r.keys.keys != nil {
-		k.countMissingRevisions(ctx, r, at.revision)
+		r.keysCompared = r.keys.compared()
+		k.ignoreEtcdIfEmpty(r.keys)
+		k.addMissingRevisions(ctx, r, at.revision)
+		r.keys.ballot = count(k.h.ID, k.voters(), r.keys.keys, nil)
 	}
 	return r, ctx.Err()
 }
 
-// timedTally is tally with its cost. A quoin peer does the same work as this member, so a slow link or a hung peer costs nothing.
+// timedTally is tally with the pause that must follow. A quoin peer does the same work as this member, so a slow link or a hung peer costs nothing.
 // An etcd peer reads its whole file, and while one leads, each quoin member makes it do so.
-func (k *continuous) timedTally(ctx context.Context, revision int64) (v *comparison, cost time.Duration, err error) {
+func (k *continuous) timedTally(ctx context.Context, revision int64) (v *comparison, rest time.Duration, err error) {
 	var own atomic.Int64
 	timed := *k.Checker
 	timed.running.own = func(revision int64) (mvcc.HashKV, error) {
@@ -137,20 +146,28 @@ func (k *continuous) timedTally(ctx context.Context, revision int64) (v *compari
 	}
 	begun, others := time.Now(), k.h.Others()
 	v, err = timed.tally(ctx, revision, k.o.Patience, false)
-	switch {
-	case !k.h.Leads():
-		cost = time.Since(begun) * time.Duration(len(others))
-	case slices.ContainsFunc(others, k.h.RunsEtcd):
-		cost = time.Since(begun)
-	default:
-		cost = time.Duration(own.Load())
+	if !slices.ContainsFunc(others, k.h.RunsEtcd) {
+		return v, restFactor * time.Duration(own.Load()), err
 	}
-	return v, cost, err
+	stall := time.Since(begun)
+	rest = max(restFactor*stall, min(stall*(stall/etcdStallUnit), maxEtcdPause))
+	if !k.h.Leads() {
+		rest *= time.Duration(len(others))
+	}
+	return v, rest, err
 }
 
-// countMissingRevisions counts the peers that have applied the round's index, but lack its revision. They have skipped a write, and would
+// ignoreEtcdIfEmpty drops the hashes of etcd peers if a compacted store has no key. Those then cover every row that the compaction has
+// yet to delete.
+func (k *continuous) ignoreEtcdIfEmpty(v *comparison) {
+	if v.localHash.CompactRevision > 0 && !k.h.HasKeys(v.localHash.HashRevision) {
+		maps.DeleteFunc(v.keys, func(id uint64, _ keys) bool { return k.h.RunsEtcd(id) })
+	}
+}
+
+// addMissingRevisions adds the peers that have applied the round's index, but lack its revision. They have skipped a write, and would
 // otherwise look slow until the next one.
-func (k *continuous) countMissingRevisions(ctx context.Context, r *continuousRound, revision int64) {
+func (k *continuous) addMissingRevisions(ctx context.Context, r *continuousRound, revision int64) {
 	silent := slices.DeleteFunc(slices.Clone(k.h.Others()), func(id uint64) bool {
 		_, applied := r.states.values[id]
 		_, hashed := r.keys.hashes[id]
@@ -163,7 +180,6 @@ func (k *continuous) countMissingRevisions(ctx context.Context, r *continuousRou
 			r.keys.keys[id] = keys{hash: h.Hash, compacted: h.CompactRevision, behind: true}
 		}
 	}
-	r.keys.ballot = count(k.h.ID, k.voters(), r.keys.keys, nil)
 }
 
 func (k *continuous) noteAgreement(r *continuousRound) {
@@ -172,7 +188,7 @@ func (k *continuous) noteAgreement(r *continuousRound) {
 		_, responded := r.states.values[id]
 		return !responded && !r.states.keysOnly(id)
 	})
-	if statesCompared && r.keys.compared() == len(others) {
+	if statesCompared && r.keysCompared == len(others) {
 		k.agreedAt = r.states.index
 	}
 	for id, theirs := range r.states.values {
@@ -182,7 +198,7 @@ func (k *continuous) noteAgreement(r *continuousRound) {
 		}
 	}
 	k.h.Logger.Debug("compared the data with the peers", zap.Uint64("raft-index", r.states.index),
-		zap.Int("members-compared", max(r.keys.compared(), 0)), zap.Duration("took", r.cost))
+		zap.Int("members-compared", r.keysCompared))
 }
 
 func (k *continuous) report(ctx context.Context, r *continuousRound, diverged []uint64) {

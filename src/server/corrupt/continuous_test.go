@@ -20,6 +20,7 @@ const runningInterval = 5 * time.Second
 type busyWorld struct {
 	*world
 	applied uint64
+	empty   bool // no key exists
 	writing bool // each look at applied finds a new entry
 	leader  uint64
 	etcd    []uint64
@@ -62,6 +63,7 @@ func (w *busyWorld) host() Host {
 		})
 		return s, err
 	}
+	h.HasKeys = func(int64) bool { return !w.empty }
 	h.Leader = func() uint64 { return w.leader }
 	h.Leads = func() bool { return w.leader == 1 }
 	h.RunsEtcd = func(id uint64) bool { return slices.Contains(w.etcd, id) }
@@ -108,6 +110,7 @@ func TestWrongDataIsFoundWithinSeconds(t *testing.T) {
 			},
 			alarms: []uint64{3},
 		},
+		"an etcd peer's value": {prepare: func(w *busyWorld) { w.etcd, w.hashes[3] = []uint64{3}, same(2) }, alarms: []uint64{3}},
 		"this member's value, while etcd leads": {
 			prepare: func(w *busyWorld) { w.leader, w.etcd, w.hashes[1] = 2, []uint64{2, 3}, same(2) },
 			alarms:  []uint64{1}, differs: true,
@@ -124,12 +127,13 @@ func TestWrongDataIsFoundWithinSeconds(t *testing.T) {
 
 func TestHealthyMembersCauseNoAlarmAndNoLogLine(t *testing.T) {
 	for name, prepare := range map[string]func(*busyWorld){
-		"all equal":     func(*busyWorld) {},
-		"one is down":   func(w *busyWorld) { w.takeDown(3) },
-		"one hangs":     func(w *busyWorld) { w.slow[3] = time.Hour },
-		"no quorum":     func(w *busyWorld) { w.readFails = io.EOF },
-		"one runs etcd": func(w *busyWorld) { w.etcd = []uint64{3} },
-		"one glitch":    func(w *busyWorld) { w.hashes[1], w.next = same(2), []mvcc.HashKV{same(1)} },
+		"all equal":                          func(*busyWorld) {},
+		"one is down":                        func(w *busyWorld) { w.takeDown(3) },
+		"one hangs":                          func(w *busyWorld) { w.slow[3] = time.Hour },
+		"no quorum":                          func(w *busyWorld) { w.readFails = io.EOF },
+		"one runs etcd":                      func(w *busyWorld) { w.etcd = []uint64{3} },
+		"etcd still compacts an empty store": func(w *busyWorld) { w.empty, w.etcd, w.hashes[3] = true, []uint64{3}, same(2) },
+		"one glitch":                         func(w *busyWorld) { w.hashes[1], w.next = same(2), []mvcc.HashKV{same(1)} },
 		"one compacts": func(w *busyWorld) {
 			w.hashes[3] = mvcc.HashKV{Hash: 2, CompactRevision: 8, HashRevision: 10, Revision: 10}
 		},
@@ -172,7 +176,7 @@ func TestPeerThatReturnsToAnIdleClusterIsCompared(t *testing.T) {
 }
 
 func TestComparisonsTakeLessThanAHundredthOfTheTime(t *testing.T) {
-	const hashing, period = time.Second, 24 * time.Hour
+	const hashing, period = 100 * time.Millisecond, 24 * time.Hour
 	for name, c := range map[string]struct {
 		prepare func(*busyWorld)
 		askers  int
@@ -187,6 +191,14 @@ func TestComparisonsTakeLessThanAHundredthOfTheTime(t *testing.T) {
 			g.Expect(time.Duration(rounds) * hashing).To(And(BeNumerically("<", period/100), BeNumerically(">", period/200)))
 		})
 	}
+}
+
+func TestLargeEtcdPeerIsRarelyStalled(t *testing.T) {
+	large := func(w *busyWorld) { w.writing, w.etcd, w.slow[3] = true, []uint64{3}, 3*time.Second }
+	compareContinuously(t, "3 s for a hash", large, func(g *WithT, w *busyWorld) {
+		w.pass(10 * time.Hour)
+		g.Expect(len(w.asked) / 2).To(Equal(10))
+	})
 }
 
 func TestDistantOrHungPeerDoesNotDelayComparisons(t *testing.T) {

@@ -56,9 +56,11 @@ type Host struct {
 	ReadIndex func(context.Context) error
 	// Leads reports whether this member leads.
 	Leads func() bool
-	// Leader returns the leader's ID, and RunsEtcd whether a peer is known to run etcd. Only Options.RunningInterval needs them.
+	// Leader returns the leader's ID. RunsEtcd reports whether a peer is known to run etcd, and HasKeys whether any key is known to exist
+	// at a revision. Only Options.RunningInterval needs them.
 	Leader   func() uint64
 	RunsEtcd func(member uint64) bool
+	HasKeys  func(revision int64) bool
 	// Differs is called when this member's data differs from the majority's.
 	Differs func()
 	// Undecided is called after each round of Initial that shows that a decision may take long. disputed means that a peer has other

@@ -70,6 +70,7 @@ func (m *Member) newCorruptionCheck() *corrupt.Checker {
 		Leads:       m.leads,
 		Leader:      m.node.Leader,
 		RunsEtcd:    m.runsEtcd,
+		HasKeys:     m.store.HasKeys,
 		Differs:     m.suspect,
 		Undecided:   m.standing.Undecided,
 		Disputed:    func() bool { return m.standing.State().Status != standing.Sound },

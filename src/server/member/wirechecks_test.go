@@ -121,3 +121,13 @@ func TestStateIsComparedPeriodically(t *testing.T) {
 		w.Eventually(m.Trusted, soon).Should(MatchError(ErrDiffers))
 	})
 }
+
+func TestHasKeysAnswersForARevision(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w, m := NewWithT(t), startReady(t, singleConfig(t))
+		m.put(t, "key", "value")
+		w.Expect(m.do(t, &pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{Key: []byte("key")}})).To(Succeed())
+		w.Expect(m.store.HasKeys(2)).To(BeTrue())
+		w.Expect(m.store.HasKeys(3)).To(BeFalse())
+	})
+}

@@ -95,6 +95,17 @@ func (s *Store) RunningHashKV(revision int64) (mvcc.HashKV, error) {
 	return s.hashKV((*mvcc.Store).RunningHashKV, revision)
 }
 
+// HasKeys reports whether any key exists at a revision. It returns false if the revision cannot be read.
+func (s *Store) HasKeys(revision int64) (found bool) {
+	first := mvcc.RangeOptions{Revision: revision, Limit: 1, KeysOnly: true, NoCount: true}
+	err := s.View(func(state *apply.State) error {
+		info, err := state.KV.Range(context.Background(), []byte{0}, []byte{0}, first, func([]byte) error { return nil })
+		found = info.Kvs > 0
+		return err
+	})
+	return err == nil && found
+}
+
 func (s *Store) hashKV(hash func(*mvcc.Store, int64) (mvcc.HashKV, error), revision int64) (mvcc.HashKV, error) {
 	for last := (*apply.State)(nil); ; {
 		s.stateMu.RLock()
