@@ -134,11 +134,11 @@ func (a access) check(ctx context.Context, method string, request any) (auth.Ide
 	return who, err
 }
 
-// changesCluster reports whether a method of root needs a quorum anyway. The others must work on a member that is cut off.
+// changesCluster reports whether a method of root needs a quorum anyway. The others must work on a member that is cut off,
+// and MoveLeader on a leader that cannot apply.
 func changesCluster(method string) bool {
 	switch method {
-	case pb.KV_Compact_FullMethodName, pb.Maintenance_Alarm_FullMethodName,
-		pb.Maintenance_MoveLeader_FullMethodName, pb.Maintenance_Downgrade_FullMethodName:
+	case pb.KV_Compact_FullMethodName, pb.Maintenance_Alarm_FullMethodName, pb.Maintenance_Downgrade_FullMethodName:
 		return true
 	case pb.Auth_UserList_FullMethodName, pb.Auth_RoleList_FullMethodName: // they identify the caller after their own read index
 		return false

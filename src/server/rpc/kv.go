@@ -114,7 +114,7 @@ func (s *kvServer) serveRange(ctx context.Context, hold *budget.Hold, r *pb.Rang
 	}
 	reply := new(rangeReply)
 	info, err := s.newRead(ctx, hold).readRange(reply, r.Key, r.RangeEnd, apply.RangeOptions(r), nil)
-	if refused := s.recheckRead(who, r.Key, r.RangeEnd); refused != nil {
+	if refused := s.recheckRead(ctx, who, r.Key, r.RangeEnd); refused != nil {
 		err = refused
 	}
 	ended := monotonic()
@@ -146,8 +146,8 @@ func (s *kvServer) mayRead(ctx context.Context, key, end []byte) (auth.Identity,
 }
 
 // recheckRead checks the permission again after a read, since users and roles may have changed since mayRead.
-func (s *kvServer) recheckRead(who auth.Identity, key, end []byte) error {
-	return s.m.Auth().MayShow(who, func(v *auth.View, who auth.Identity) error { return v.Read(who, key, end) })
+func (s *kvServer) recheckRead(ctx context.Context, who auth.Identity, key, end []byte) error {
+	return s.mayShow(ctx, who, func(v *auth.View, who auth.Identity) error { return v.Read(who, key, end) })
 }
 
 func (s *kvServer) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {

@@ -37,6 +37,14 @@ func (i identity) recheck(ctx context.Context, who auth.Identity, allowed func(*
 	return allowed(v, who)
 }
 
+// mayShow is auth.View.MayShow, except that the read of a waiting call outlasts changes to other users.
+func (i identity) mayShow(ctx context.Context, who auth.Identity, allowed func(*auth.View, auth.Identity) error) error {
+	if i.pinned != nil {
+		return i.recheck(ctx, who, allowed)
+	}
+	return i.m.Auth().MayShow(who, allowed)
+}
+
 // rootStream sends only while its caller has the root role.
 type rootStream struct {
 	grpc.ServerStream

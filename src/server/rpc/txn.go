@@ -69,7 +69,7 @@ func (s *kvServer) readTxn(ctx context.Context, hold *budget.Hold, r *pb.TxnRequ
 		s.m.FillHeader(outline.Header)
 		return reply.build(read, state, outline, reads)
 	})
-	if refused := s.m.Auth().MayShow(who, func(v *auth.View, who auth.Identity) error { return v.Txn(who, r) }); refused != nil {
+	if refused := s.mayShow(ctx, who, func(v *auth.View, who auth.Identity) error { return v.Txn(who, r) }); refused != nil {
 		err = refused
 	}
 	if err != nil {
