@@ -21,9 +21,12 @@ func (s *State) EtcdMayAllow(r *pb.InternalRaftRequest) bool {
 // Allows reports whether a request may pass those checks in which an etcd release, such as "3.4.23", differs from others. The empty
 // release has all checks.
 //
-// During an alarm, some releases even let anybody manage users. Such a request never passes: a patched release may have denied it, and no
-// application depends on it.
+// Some releases even let a client without a login write keys, or anybody manage users during an alarm. Such a request never passes: a patched
+// release may have denied it, and no application depends on it.
 func (s *State) Allows(release string, r *pb.InternalRaftRequest) bool {
+	if users := s.Auth.View(); users.Enabled() && senderOf(r).User == "" {
+		return false
+	}
 	changesKeys := r.Put != nil || r.Txn != nil || r.DeleteRange != nil || r.LeaseRevoke != nil
 	skipsPermissions := changesKeys && !s.Alarms.Empty() && legacy.PermissionsInAlarm.SkippedBy(release)
 	return s.valid(release, r) && (skipsPermissions || s.authorized(release, r))

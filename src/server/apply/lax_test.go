@@ -40,9 +40,10 @@ func nested(request any) *pb.InternalRaftRequest { return entry(txn(op(txn(op(re
 func TestChecksThatEtcdReleasesLack(t *testing.T) {
 	const noSpace, corrupt = pb.AlarmType_NOSPACE, pb.AlarmType_CORRUPT
 	for name, c := range map[string]struct {
-		request *pb.InternalRaftRequest
-		asRoot  bool
-		alarm   pb.AlarmType
+		request   *pb.InternalRaftRequest
+		asRoot    bool
+		anonymous bool
+		alarm     pb.AlarmType
 		// lax is the last release that allows the request, and strict the next one. Without them, none does.
 		lax, strict string
 	}{
@@ -53,6 +54,8 @@ func TestChecksThatEtcdReleasesLack(t *testing.T) {
 		"foreign lease in a txn":        {request: entry(txn(op(leasedPut("own")))), lax: "3.4.43", strict: "3.4.44"},
 		"previous value in a txn":       {request: nested(&pb.PutRequest{Key: []byte("own"), PrevKv: true}), lax: "3.5.29", strict: "3.5.30"},
 		"forbidden nested put":          {request: nested(put("other", "")), lax: "3.5.27", strict: "3.5.28"},
+		"anonymous nested put":          {request: nested(put("other", "")), anonymous: true},
+		"NOSPACE, anonymous delete":     {request: entry(del("other")), alarm: noSpace, anonymous: true},
 		"empty grant":                   {request: grantToApp("b", "a"), asRoot: true, lax: "3.5.7", strict: "3.5.8"},
 		"NOSPACE, put":                  {request: entry(put("other", "")), alarm: noSpace},
 		"NOSPACE, put in a txn":         {request: entry(txn(op(put("own", "")))), alarm: noSpace},
@@ -66,6 +69,9 @@ func TestChecksThatEtcdReleasesLack(t *testing.T) {
 			w, m, r := NewWithT(t), newOldCluster(t, legacy.Etcd34), c.request
 			m.apply(entry(&pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: c.alarm}))
 			r.Header = &pb.RequestHeader{ID: 7, Username: "app", AuthRevision: m.Auth.View().Revision()}
+			if c.anonymous {
+				r.Header = &pb.RequestHeader{ID: 7}
+			}
 			if c.asRoot {
 				r.Header.Username = auth.Root
 			}

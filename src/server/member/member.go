@@ -267,6 +267,7 @@ func (m *Member) run(resolver *net.Resolver) {
 		m.runCompactor,
 		func() { m.standing.Run(ctx, m.ready) },
 		func() { m.checker.Run(ctx) },
+		func() { m.mixed.Run(ctx) },
 		m.runScrub,
 		m.syncWALBound,
 		func() { m.dir.Purge(ctx.Done(), m.neededWAL) },

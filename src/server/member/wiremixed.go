@@ -15,6 +15,10 @@ func (m *Member) wireMixed(ctx context.Context) {
 	m.mixed = &mixed.Peers{
 		Logger: m.logger.WithOptions(zap.WrapCore(twentyEachMinute)), Reads: m.reads, Dialect: m.proposer.Dialect,
 		View: m.store.View, Users: m.store.Auth, IDs: m.topology.Others,
+		RunsQuoin: func(id uint64) bool {
+			software, _ := m.transport.Software(id)
+			return software != ""
+		},
 		Release: func(id uint64) string {
 			if release, connected := m.transport.EtcdVersion(id); connected {
 				return release

@@ -15,10 +15,12 @@ import (
 // apply its writes.
 func (p *Peers) Admit(ctx context.Context, who auth.Identity, r *pb.InternalRaftRequest) error {
 	skipsReads := func(id uint64) bool { return legacy.ForeignReads.SkippedBy(p.Release(id)) }
-	if !p.Dialect.MaySkipChecks() || !readsBesideWrites(r.Txn) || !slices.ContainsFunc(p.IDs(), skipsReads) {
+	// With a newer token, the permission for a read may be revoked already.
+	readMayFail := readsBesideWrites(r.Txn) || r.Txn != nil && who.Revision > p.Users.View().Revision()
+	if !p.Dialect.MaySkipChecks() || !readMayFail || !slices.ContainsFunc(p.IDs(), skipsReads) {
 		return nil
 	}
-	if err := p.Reads.Wait(ctx); err != nil {
+	if err := p.Reads.Wait(ctx); err != nil || !readsBesideWrites(r.Txn) {
 		return err
 	}
 	return p.View(func(s *apply.State) error {

@@ -1,6 +1,7 @@
 package mixed
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -42,4 +43,18 @@ func TestAdmitTriesTheReadsOfATransactionThatWrites(t *testing.T) {
 		s.Rows.(*backend.Backend).Commit(backend.Applied{Index: 2, Term: 1})
 		w.Eventually(compacted, time.Minute, time.Second).Should(BeClosed(), "the trials hold up no compaction")
 	})
+}
+
+type failingRead struct{}
+
+func (failingRead) Wait(context.Context) error { return context.DeadlineExceeded }
+
+func TestAdmitCatchesUpWithANewerToken(t *testing.T) {
+	w, s := NewWithT(t), newState(t)
+	p := newPeers(s, "3.6.14")
+	p.Reads = failingRead{}
+	who := auth.Identity{User: "app", Revision: s.Auth.View().Revision()}
+	w.Expect(p.Admit(t.Context(), who, txn(put("own", 0)))).To(Succeed())
+	who.Revision++
+	w.Expect(p.Admit(t.Context(), who, txn(put("own", 0)))).To(MatchError(context.DeadlineExceeded))
 }

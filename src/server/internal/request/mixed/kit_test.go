@@ -97,8 +97,9 @@ func newPeers(s *apply.State, releases ...string) *Peers {
 	}
 	return &Peers{
 		Logger: zap.NewNop(), Reads: upToDate{}, Dialect: legacy.Dialect{Cluster: func() string { return "3.6.0" }}, Users: s.Auth,
-		View:    func(read func(*apply.State) error) error { return read(s) },
-		IDs:     func() []uint64 { return ids },
-		Release: func(id uint64) string { return releases[id-1] },
+		View:      func(read func(*apply.State) error) error { return read(s) },
+		IDs:       func() []uint64 { return ids },
+		RunsQuoin: func(id uint64) bool { return releases[id-1] == quoin },
+		Release:   func(id uint64) string { return releases[id-1] },
 	}
 }

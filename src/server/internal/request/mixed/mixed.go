@@ -2,7 +2,10 @@
 package mixed
 
 import (
+	"context"
 	"slices"
+	"sync/atomic"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -10,13 +13,14 @@ import (
 
 	"quoin.dev/server/apply"
 	"quoin.dev/server/auth"
+	"quoin.dev/server/internal/base/sleep"
 	"quoin.dev/server/internal/legacy"
 	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/server/internal/request/readindex"
 	"quoin.dev/server/membership"
 )
 
-// Peers applies the rules that depend on the releases of the other members. The fields are its dependencies.
+// Peers applies the rules that depend on the releases of the other members. The exported fields are its dependencies.
 type Peers struct {
 	Logger  *zap.Logger
 	Reads   readindex.Waiter
@@ -27,6 +31,33 @@ type Peers struct {
 	IDs func() []uint64
 	// Release returns the etcd release of a peer, or "" if it runs quoin or has not responded.
 	Release func(id uint64) string
+	// RunsQuoin reports whether a peer is known to run quoin.
+	RunsQuoin func(id uint64) bool
+
+	// etcdIsPast means that every entry that an etcd member may have proposed is applied.
+	etcdIsPast atomic.Bool
+}
+
+// observeInterval is less than the time that etcd needs to start and to serve a client.
+const observeInterval = time.Second
+
+// Run follows which programs the peers run, until ctx ends.
+func (p *Peers) Run(ctx context.Context) {
+	for p.observe(ctx); sleep.For(ctx, observeInterval) == nil; {
+		p.observe(ctx)
+	}
+}
+
+func (p *Peers) observe(ctx context.Context) {
+	ids := p.IDs()
+	runsEtcd := func(id uint64) bool { return p.Release(id) != "" }
+	unknown := func(id uint64) bool { return !p.RunsQuoin(id) }
+	switch {
+	case slices.ContainsFunc(ids, runsEtcd):
+		p.etcdIsPast.Store(false)
+	case !p.etcdIsPast.Load() && !slices.ContainsFunc(ids, unknown):
+		p.etcdIsPast.Store(p.Reads.Wait(ctx) == nil)
+	}
 }
 
 // Accepts reports whether raft may see a peer's messages. With authentication, that requires a release with all permission checks.
@@ -41,11 +72,14 @@ func (p *Peers) Accepts(id uint64) bool {
 	return err == nil
 }
 
-// Allow decides about an entry for which apply.State.EtcdMayAllow holds. It returns false only if the etcd peers show that the entry was
+// Allow decides about an entry for which apply.State.EtcdMayAllow holds. It returns false only if the peers show that the entry was
 // never acknowledged.
 func (p *Peers) Allow(s *apply.State, r *pb.InternalRaftRequest) bool {
 	releases := p.precedents(r)
-	return len(releases) == 0 || slices.ContainsFunc(releases, func(release string) bool { return s.Allows(release, r) })
+	if len(releases) == 0 {
+		return !p.etcdIsPast.Load()
+	}
+	return slices.ContainsFunc(releases, func(release string) bool { return s.Allows(release, r) })
 }
 
 // precedents returns the release of the etcd peer that proposed a request, or else those of all etcd peers.

@@ -2,6 +2,8 @@ package mixed
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	. "github.com/onsi/gomega"
 
@@ -42,6 +44,29 @@ func TestEntryIsRejectedOnlyIfThePeersShowThatEtcdDid(t *testing.T) {
 			s.Alarms.Activate(&pb.AlarmMember{Alarm: pb.AlarmType_NOSPACE})
 			r.Header = &pb.RequestHeader{ID: c.proposer << 48, Username: "app", AuthRevision: s.Auth.View().Revision()}
 			NewWithT(t).Expect(newPeers(s, c.releases...).Allow(s, r)).To(Equal(c.applied))
+		})
+	}
+}
+
+// Release 0.6.0 does not mark its entries, and rejects this one.
+func TestEntryIsRejectedOnceAllPeersHaveRunQuoin(t *testing.T) {
+	for name, c := range map[string]struct {
+		known, applied bool
+	}{
+		"all run quoin":         {known: true},
+		"one has not responded": {applied: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s, r := newState(t), txn(txn(put("own", 0)))
+				s.Alarms.Activate(&pb.AlarmMember{Alarm: pb.AlarmType_NOSPACE})
+				r.Header = &pb.RequestHeader{Username: "app", AuthRevision: s.Auth.View().Revision()}
+				p := newPeers(s, quoin, quoin)
+				p.RunsQuoin = func(id uint64) bool { return id == 1 || c.known }
+				go p.Run(t.Context())
+				time.Sleep(time.Minute)
+				NewWithT(t).Expect(p.Allow(s, r)).To(Equal(c.applied))
+			})
 		})
 	}
 }
