@@ -95,6 +95,7 @@ var _ = Describe("quoinutl recover", func() {
 		Expect(survivor.Start()).To(Succeed())
 		expectMembers(ctx, c, members...)
 		Expect(connect(c, survivor).Get(ctx, "a")).To(And(HaveField("Kvs", HaveLen(1)), HaveField("Header.Revision", revision)))
+		Expect(filepath.Glob(filepath.Join(layout.SnapDir(survivor.Dir), "*.snap.db"))).To(BeEmpty(), "it could pass for a leader's database")
 	},
 		Entry("before the WAL restarts", false, false),
 		Entry("before the WAL restarts, and repeated", false, true),

@@ -49,6 +49,17 @@ func Marked(fsys vfs.FS, memberDir string, log *wal.Contents) (bool, error) {
 	return false, layout.Recovered.Remove(fsys, memberDir)
 }
 
+// Abandoned returns the snapshot of a recovery that was interrupted before it restarted the log, which still begins at from. Call it
+// before Marked.
+func Abandoned(fsys vfs.FS, memberDir string, from wal.Mark) (_ wal.Mark, found bool) {
+	data, err := layout.Recovered.Read(fsys, memberDir) // Marked reports an error
+	var m marker
+	if err != nil || json.Unmarshal(data, &m) != nil || m.First != 0 || m.Last <= from.Index {
+		return wal.Mark{}, false
+	}
+	return wal.Mark{Index: m.Last, Term: m.Term}, true
+}
+
 func (m marker) covers(log *wal.Contents) bool {
 	if len(log.Entries) == 0 {
 		return m.First == 0 && m.Last > 0 && log.HardState.GetCommit() == m.Last && log.HardState.GetTerm() == m.Term

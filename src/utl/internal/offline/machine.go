@@ -43,6 +43,10 @@ type Machine struct {
 	SkippedChecks bool
 }
 
+// SkippedChecksNote tells the operator about Machine.SkippedChecks.
+const SkippedChecksNote = "The replay of the WAL applied requests that only old etcd releases allow, because of permissions or an alarm. " +
+	"If the cluster ran a later patch release, that has rejected them."
+
 // New loads the state of b, and takes ownership of b. If replaceLeases is set, it creates the leases that keys refer to and
 // that do not exist; otherwise those keys would never expire.
 func New(b *backend.Backend, replaceLeases bool) (*Machine, error) {

@@ -42,7 +42,7 @@ func (r *Recovery) buildDatabase(ctx context.Context, files owned, path string) 
 			return nil, err
 		}
 	}
-	r.Report.Revision = m.KV.Revision()
+	r.Report.Revision, r.Report.SkippedChecks = m.KV.Revision(), m.SkippedChecks
 	r.Report.StartRevision = r.Report.Revision + restore.DefaultBump
 	restore.Bump(b, r.Report.StartRevision)
 	start := s.plan.Snapshot

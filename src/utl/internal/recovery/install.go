@@ -76,14 +76,14 @@ func (r *Recovery) stage(ctx context.Context, files owned, snaps *snap.Dir) erro
 	if err != nil {
 		return err
 	}
+	if err := r.chosen.plan.Mark(files, r.chosen.dir.member()); err != nil { // first, so that the old member knows what to discard
+		return err
+	}
 	if err := files.Rename(work, snap.ReceivedPath(snaps.Path(), start.Index)); err != nil {
 		return err
 	}
 	meta := &raftpb.SnapshotMetadata{Index: new(start.Index), Term: new(start.Term), ConfState: start.ConfState}
-	if err := snaps.Save(&raftpb.Snapshot{Data: image, Metadata: meta}); err != nil { // also syncs the rename
-		return err
-	}
-	return r.chosen.plan.Mark(files, r.chosen.dir.member())
+	return snaps.Save(&raftpb.Snapshot{Data: image, Metadata: meta}) // also syncs the rename
 }
 
 // dropOldLog deletes the segments from which a repair or a salvage could rebuild a database without the raised revision.

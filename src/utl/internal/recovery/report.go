@@ -10,6 +10,7 @@ import (
 	"quoin.dev/pkg/human"
 	"quoin.dev/pkg/plain"
 	"quoin.dev/server/membership"
+	"quoin.dev/utl/internal/offline"
 )
 
 // Report describes a recovery. It is the JSON output.
@@ -30,6 +31,8 @@ type Report struct {
 	// Revision is that of the last write that it has kept, and StartRevision the one from which the member continues.
 	Revision      int64 `json:"revision,omitempty"`
 	StartRevision int64 `json:"startRevision,omitempty"`
+	// SkippedChecks is offline.Machine.SkippedChecks.
+	SkippedChecks bool `json:"skippedChecks,omitempty"`
 
 	paused bool // the members run with --initial-cluster-state=auto
 }
@@ -176,6 +179,9 @@ func (r *Report) positions() string {
 
 // WriteNextSteps prints what follows a recovery. The caller checks w for errors.
 func (r *Report) WriteNextSteps(w io.Writer) {
+	if r.SkippedChecks {
+		plain.Fprintf(w, "\nWarning: %s\n", offline.SkippedChecksNote)
+	}
 	best := r.Survivors[0]
 	if r.Recovered {
 		plain.Fprintf(w, "\nDone. %s is now a cluster of one member.\n", best.Name)

@@ -17,9 +17,6 @@ import (
 	"quoin.dev/utl/internal/offline"
 )
 
-const laxNote = "The replay of the WAL applied requests that only old etcd releases allow, because of permissions or an alarm. " +
-	"If the cluster ran a later patch release, that has rejected them."
-
 // advance returns the state after the entries up to an index, which the log must reach from s.
 func (j *job) advance(s *state, upTo uint64) (*state, error) {
 	if upTo <= s.index {
@@ -48,8 +45,8 @@ func (j *job) replayAside(s *state, from anchor, upTo uint64) (*state, error) {
 	if err := errors.Join(err, m.Close()); err != nil {
 		return nil, err
 	}
-	if m.SkippedChecks && !slices.Contains(j.report.Notes, laxNote) { // not a loss, since this replay may only verify the database
-		addf(&j.report.Notes, laxNote)
+	if m.SkippedChecks && !slices.Contains(j.report.Notes, offline.SkippedChecksNote) { // not a loss, since this replay may only verify the database
+		addf(&j.report.Notes, offline.SkippedChecksNote)
 	}
 	next, err := j.readIntact("the replayed WAL", o.Path)
 	if err != nil {
@@ -166,7 +163,7 @@ func (j *job) replay(path string, s *state) (_ *doubts, err error) {
 		return nil, errors.Join(err, d.Close())
 	}
 	if d.SkippedChecks {
-		addf(&j.report.Losses, laxNote)
+		addf(&j.report.Losses, offline.SkippedChecksNote)
 	}
 	if first > 0 {
 		addf(&j.report.Sources, "WAL entries %d to %d", first, applied)

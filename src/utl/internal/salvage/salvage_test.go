@@ -19,6 +19,7 @@ import (
 	"quoin.dev/api/membershippb"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/wal"
+	"quoin.dev/utl/internal/offline"
 )
 
 var usual = story{seed: 1, requests: 400, unflushed: 10, compactAt: 200, auth: true}
@@ -253,7 +254,7 @@ func TestWriteThatEtcdMayHaveAcceptedIsReported(t *testing.T) {
 			{Alarm: &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE}},
 			{Txn: &pb.TxnRequest{Success: []*pb.RequestOp{nested}}},
 		}}.run(t)
-		if r, _ := run(t, o, o.files, nil); slices.Contains(r.Losses, laxNote) != want {
+		if r, _ := run(t, o, o.files, nil); slices.Contains(r.Losses, offline.SkippedChecksNote) != want {
 			t.Errorf("at version %s got %+v", version, r)
 		}
 	}

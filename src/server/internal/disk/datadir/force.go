@@ -13,6 +13,7 @@ import (
 	"quoin.dev/server/internal/safety/lineage"
 	"quoin.dev/server/membership"
 	"quoin.dev/storage/layout"
+	"quoin.dev/storage/snap"
 	"quoin.dev/storage/wal"
 )
 
@@ -50,8 +51,27 @@ func (d *Dir) spendForce() (err error) {
 	return nil
 }
 
+// discardAbandonedRecovery deletes what an interrupted `quoinutl recover` has prepared. The member would take that database for the
+// leader's, if it received a snapshot at the same index.
+func (d *Dir) discardAbandonedRecovery(from wal.Mark) error {
+	staged, found := forcenew.Abandoned(d.FS, d.Config.MemberDir(), from)
+	if !found {
+		return nil
+	}
+	dir := d.Config.SnapDir()
+	for _, path := range []string{snap.FilePath(dir, staged), snap.ReceivedPath(dir, staged.Index)} {
+		if err := d.FS.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return d.FS.SyncDir(dir)
+}
+
 // forcesNow decides whether this start forces a new cluster: because of the flag, or as the first one after `quoinutl recover`.
 func (d *Dir) forcesNow(from wal.Mark, contents *wal.Contents) (bool, error) {
+	if err := d.discardAbandonedRecovery(from); err != nil {
+		return false, fmt.Errorf("member: delete the files of an interrupted recovery: %w", err)
+	}
 	recovered, err := forcenew.Marked(d.FS, d.Config.MemberDir(), contents)
 	if err != nil {
 		return false, fmt.Errorf("member: %w", err)
