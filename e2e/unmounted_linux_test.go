@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quoin.dev/quoin/e2e/cluster"
+	"quoin.dev/storage/layout"
 )
 
 var _ = Describe("a member whose volume is not mounted", func() {
@@ -19,7 +21,7 @@ var _ = Describe("a member whose volume is not mounted", func() {
 		if err := unix.Mount("tmpfs", volume, "tmpfs", 0, "mode=700"); err != nil {
 			Skip("needs the right to mount a small file system: " + err.Error())
 		}
-		DeferCleanup(unix.Unmount, volume, unix.MNT_DETACH)
+		DeferCleanup(func() { _ = unix.Unmount(volume, unix.MNT_DETACH) }) // it may be detached already
 		return volume
 	}
 	attach := func(volume string, m *cluster.Member) {
@@ -68,4 +70,21 @@ var _ = Describe("a member whose volume is not mounted", func() {
 		Expect(m.Start()).To(Succeed())
 		expectKey(c, m)
 	}, Entry("with the WAL on that volume", false), Entry("with the WAL elsewhere", true))
+
+	It("does not rebuild a linked database on the disk below", func() {
+		c := start(cluster.Options{Members: 3})
+		m, volume := c.Members[2], newVolume()
+		Expect(m.Stop()).To(Succeed())
+		link, target := layout.DBPath(m.Dir), filepath.Join(volume, "db")
+		Expect(exec.Command("mv", link, target).Run()).To(Succeed())
+		Expect(os.Symlink(target, link)).To(Succeed())
+		Expect(m.Start()).To(Succeed())
+		Expect(m.Stop()).To(Succeed())
+
+		Expect(unix.Unmount(volume, unix.MNT_DETACH)).To(Succeed())
+		Expect(m.Launch()).To(Succeed())
+		Eventually(m.Running, "30s").Should(BeFalse())
+		Expect(m.Log()).To(ContainSubstring("had its data on a volume at"))
+		Expect(target).NotTo(BeAnExistingFile())
+	})
 })

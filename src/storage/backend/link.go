@@ -67,7 +67,7 @@ func Install(fsys vfs.FS, from, path string) error {
 	target := Target(path)
 	err := fsys.Rename(from, target)
 	if err != nil && target != path { // it may be on another disk
-		err = moveAcrossDisks(fsys, from, target, scratchPath(path))
+		err = vfs.ExplainAccess(moveAcrossDisks(fsys, from, target, scratchPath(path)))
 	}
 	if err != nil {
 		return err

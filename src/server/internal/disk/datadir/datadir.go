@@ -225,6 +225,11 @@ func (d *Dir) openDirectory() error {
 			return err
 		}
 	}
+	if dir := d.databaseDir(); dir != filepath.Clean(d.Config.SnapDir()) {
+		if err := checkWritable(d.FS, dir); err != nil { // etcd starts there
+			d.Logger.Warn("cannot write next to the linked database, so defragmentations, snapshots and repairs will fail", zap.Error(err))
+		}
+	}
 	if err := d.syncMarkers(); err != nil {
 		return err
 	}
