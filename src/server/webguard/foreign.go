@@ -24,11 +24,13 @@ func RefuseForeignPages(hosts []string, next http.Handler) http.Handler {
 		names = append(names, withoutPort(host))
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !fromBrowser(r) {
+		host := withoutPort(r.Host)
+		ownHost := isOurs(host, names)
+		if !fromBrowser(r, ownHost) {
 			next.ServeHTTP(w, r)
 			return
 		}
-		if host := withoutPort(r.Host); r.TLS == nil && !isOurs(host, names) {
+		if r.TLS == nil && !ownHost {
 			http.Error(w, fmt.Sprintf(unknownHost, host), http.StatusMisdirectedRequest)
 			return
 		}
@@ -63,15 +65,15 @@ func isCrossOrigin(r *http.Request) bool {
 
 // fromBrowser reports whether a browser may have sent the request. Browsers send Sec-Fetch-Site only over TLS and to the local machine,
 // and no Origin in a GET within one origin. So under DNS rebinding, other headers have to tell.
-func fromBrowser(r *http.Request) bool {
+func fromBrowser(r *http.Request, ownHost bool) bool {
 	has := func(name string) bool { return len(r.Header[name]) > 0 }
 	switch {
 	case has("Sec-Fetch-Site"), isBrowserAgent(r.UserAgent()):
 		return true
 	case has("Upgrade") && has("Origin"):
 		// A page cannot change the headers of a WebSocket, so this is a library, unless it names a third party. A load balancer may
-		// have replaced the host that the library has named.
-		balanced := has("X-Forwarded-For") || has("Forwarded")
+		// have replaced the host that the library has named; nginx sends the name of its upstream, and nothing else.
+		balanced := !ownHost || has("X-Forwarded-For") || has("Forwarded")
 		return has("Accept-Language") || !balanced && !isLibraryOrigin(r)
 	case has("Origin"):
 		return true

@@ -57,6 +57,7 @@ func TestRefuseForeignPages(t *testing.T) {
 		"a socket that names its target": {get, named, headers{"Upgrade": "websocket", "Origin": named}, served},
 		"a socket with a bare host":      {get, named, headers{"Upgrade": "websocket", "Origin": "other.example:2379"}, served},
 		"a socket that names localhost":  {get, named, headers{"Upgrade": "websocket", "Origin": "http://localhost/"}, served},
+		"a socket behind nginx":          {get, "http://upstream", headers{"Upgrade": "websocket", "Origin": named}, served},
 		"a socket behind a balancer":     {get, address, headers{"Upgrade": "websocket", "Origin": named, "X-Forwarded-For": "192.0.2.9"}, served},
 	} {
 		t.Run(name, func(t *testing.T) {
