@@ -125,7 +125,7 @@ func (s *survey) checkUnused() error {
 		return s.checkUnflushed()
 	}
 	return mismatch{fmt.Errorf("member: the database %s is at raft index %d, but there is no WAL in %s%s; "+
-		"set --wal-dir to the directory that has its WAL", s.db.path, s.db.Index, s.cfg.WALPath(), s.mentionOtherLog()), damage.WAL}
+		"mount the WAL's volume, or set --wal-dir to the directory that has its WAL", s.db.path, s.db.Index, s.cfg.WALPath(), s.mentionOtherLog()), damage.WAL}
 }
 
 // checkUnflushed rejects a sole member that has lost its log before the first flush. It may have acknowledged writes, and has no peer
