@@ -20,6 +20,12 @@ func (v *View) Current(who Identity) error {
 	return nil
 }
 
+// MayBeCurrent reports whether Current rejects who only because this member has not seen when the user got its password.
+func (v *View) MayBeCurrent(who Identity) bool {
+	u := v.users[who.User]
+	return u != nil && u.estimated
+}
+
 // Renew returns the identity under which a call that is already open continues in this view. It outlasts the expiry of its token and
 // changes to other users. Errors: ErrUserEmpty for an anonymous caller, and that of Current.
 func (v *View) Renew(who Identity) (Identity, error) {

@@ -35,6 +35,7 @@ func TestCredentialsLastAsLongAsThePassword(t *testing.T) {
 			s.must(t, c.change(s.Store))
 			w.Expect(s.View().Current(who) == nil).To(Equal(c.valid))
 			w.Expect(s.View().Current(Identity{User: "u", Certificate: true})).To(Succeed())
+			w.Expect(s.View().MayBeCurrent(who)).To(BeFalse())
 			s.load(t)
 			w.Expect(s.View().Current(who) == nil).To(Equal(c.valid), "after a snapshot")
 			s.Store = New(s.book)

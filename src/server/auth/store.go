@@ -59,11 +59,13 @@ func (s *Store) Load(stored schema.Reader, rows schema.Writer) error {
 		schema.PutAuthRevision(rows, next.revision)
 	}
 	for _, u := range users {
-		next.users[string(u.Name)] = newUser(u, next.revision)
+		loaded := newUser(u, next.revision)
+		loaded.estimated = s.View().users[string(u.Name)] == nil
+		next.users[string(u.Name)] = loaded
 	}
 	for name, u := range s.View().users {
 		if now := next.users[name]; now != nil && bytes.Equal(now.row.Password, u.row.Password) {
-			now.since = min(u.since, now.since)
+			now.since, now.estimated = min(u.since, now.since), u.estimated
 		} else {
 			s.tokens.Forget(name)
 		}
@@ -112,7 +114,7 @@ func (s *Store) Disable() {
 	}
 	next.enabled = false
 	for name, u := range next.users { // everybody may do everything, which UnchangedFor must see
-		next.users[name] = newUser(u.row, u.since)
+		next.users[name] = u.with(u.row)
 	}
 	schema.PutAuthEnabled(s.rows, false)
 	s.publish(next)

@@ -46,7 +46,7 @@ func (s *Store) AddUser(r *pb.AuthUserAddRequest) error {
 // setUser replaces the row of a user in a view that is being changed.
 func (s *Store) setUser(next *View, row *authpb.User) {
 	name := string(row.Name)
-	next.users[name] = newUser(row, next.users[name].since)
+	next.users[name] = next.users[name].with(row)
 	schema.PutUser(s.rows, row)
 }
 

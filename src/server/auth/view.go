@@ -30,9 +30,10 @@ type View struct {
 type user struct {
 	row    *authpb.User
 	isRoot bool
-	// since is the auth revision at which the user was created or got its password. It is not stored: for a user who was loaded, it
-	// is the revision of that load.
-	since uint64
+	// since is the auth revision at which the user was created or got its password. It is not stored. For a user who was loaded, it
+	// is the revision of that load, and estimated is set.
+	since     uint64
+	estimated bool
 
 	resolve sync.Once
 	grants  grants // once resolved
@@ -40,6 +41,13 @@ type user struct {
 
 func newUser(row *authpb.User, since uint64) *user {
 	return &user{row: row, isRoot: slices.Contains(row.Roles, Root), since: since}
+}
+
+// with returns the user with the same password and another row. Its grants are computed again.
+func (u *user) with(row *authpb.User) *user {
+	next := newUser(row, u.since)
+	next.estimated = u.estimated
+	return next
 }
 
 // grantsOf returns what the roles of a user grant.
@@ -65,7 +73,7 @@ func (v *View) clone() *View {
 func (v *View) invalidateGrants(role string) {
 	for name, u := range v.users {
 		if slices.Contains(u.row.Roles, role) {
-			v.users[name] = newUser(u.row, u.since)
+			v.users[name] = u.with(u.row)
 		}
 	}
 }

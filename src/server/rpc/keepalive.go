@@ -8,6 +8,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
+	"quoin.dev/server/auth"
 	"quoin.dev/server/lease"
 )
 
@@ -87,6 +88,9 @@ func keepAliveEnd(err error) error {
 // renew renews leases and sends a response for each. It renews none unless the caller may write all of their keys.
 func (s *leaseServer) renew(ctx context.Context, client pb.Lease_LeaseKeepAliveServer, ids []lease.ID) error {
 	who, err := s.caller(ctx)
+	if errors.Is(err, auth.ErrAuthOldRevision) && s.m.Auth().MayBeCurrent(who) {
+		err = nil // a restart must not cost a client its leases, and a renewal neither reads nor changes a key
+	}
 	if err != nil {
 		return toWire(err)
 	}

@@ -351,6 +351,40 @@ func TestChangedPasswordEndsRootsTokens(t *testing.T) {
 	})
 }
 
+// A restarted member cannot tell whether a JWT is older than its user's password.
+func TestRestartKeepsTheLeasesOfAnOlderJWT(t *testing.T) {
+	secret := filepath.Join(t.TempDir(), "secret")
+	NewWithT(t).Expect(os.WriteFile(secret, []byte(strings.Repeat("s", 64)), 0o600)).To(Succeed())
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		start := func() *served {
+			return serveInMemory(t, readyMember(t, func(cfg *config.Config) {
+				smallest(cfg)
+				cfg.DataDir, cfg.Security.AuthToken = dir, "jwt,sign-method=HS256,ttl=5m,priv-key="+secret
+			}), Options{})
+		}
+		s := start()
+		a := &administered{s.guard(t), t, NewWithT(t), pb.NewAuthClient(s.conn)}
+		old := a.login(root)
+		renew := func() error {
+			stream, err := pb.NewLeaseClient(a.conn).LeaseKeepAlive(old)
+			a.must(nil, err)
+			a.must(nil, stream.Send(&pb.LeaseKeepAliveRequest{ID: a.foreign}))
+			_, err = stream.Recv()
+			return err
+		}
+		a.changeAnotherUser()
+		a.m.Stop()
+		a.served = start()
+		a.users = pb.NewAuthClient(a.conn)
+
+		a.w.Expect(renew()).To(Succeed())
+		a.w.Expect(a.users.RoleAdd(old, &pb.AuthRoleAddRequest{Name: "new"})).Error().To(MatchError(rpctypes.ErrGRPCAuthOldRevision))
+		a.changePassword(root)
+		a.w.Expect(renew()).To(MatchError(rpctypes.ErrGRPCAuthOldRevision))
+	})
+}
+
 func TestCertificateKeepsItsWatchesWhenAuthenticationIsEnabled(t *testing.T) {
 	withEachToken(t, "limited", func(a *administered) {
 		certified := func(server any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
