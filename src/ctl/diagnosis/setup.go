@@ -65,7 +65,7 @@ func (f Facts) recoverAdvice(survivor *Member) string {
 		return "run " + f.recoverCommand(survivor) + ". The others then join it."
 	}
 	return "stop the surviving members and run " + f.recoverCommand(survivor) +
-		". It makes that member a cluster of its own, and prints the next steps."
+		". Like --force-new-cluster, it makes that member a cluster of its own. It also raises the revision, and prints the next steps."
 }
 
 // checkMoves reports the members that have moved, if there is a quorum to update the member list. Otherwise see movedAdvice.
