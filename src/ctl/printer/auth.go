@@ -80,10 +80,10 @@ func (s *simple) RoleGet(role string, r *pb.AuthRoleGetResponse) error {
 	return s.out.Flush()
 }
 
-// permissionRange keeps the NUL byte with which the range of all keys begins, for scripts that know it from etcdctl.
+// permissionRange writes exact keys to a script, as get does.
 func (s *simple) permissionRange(p *authpb.Permission) {
 	text := formatRange(p.GetKey(), p.GetRangeEnd(), asIs)
-	if allKeys := string(p.GetKey()) == "\x00" && string(p.GetRangeEnd()) == "\x00"; s.terminal || !allKeys {
+	if s.terminal {
 		text = plain.Line(text)
 	}
 	s.out.WriteString("\t" + text + "\n")

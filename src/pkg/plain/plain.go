@@ -45,7 +45,7 @@ func isControl(r rune) bool {
 }
 
 // Message returns the text of an error as one line. The lines of joined errors become a list.
-func Message(text string) string { return Line(lineBreaks.Replace(strings.TrimSpace(text))) }
+func Message(text string) string { return Line(lineBreaks.Replace(strings.Trim(text, "\n"))) }
 
 var lineBreaks = strings.NewReplacer(":\n", ": ", "\n", "; ")
 
