@@ -54,8 +54,7 @@ func TestVerdictAboutAllKeys(t *testing.T) {
 func TestIntervalsOfPermissions(t *testing.T) {
 	for _, c := range []struct{ key, end, want string }{
 		{"a", "", "a"}, {"a", "b", "[a, b) (prefix a)"}, {"a", "c", "[a, c)"}, {"a", "\x00", "[a, <open ended>"},
-		{"\x00", "\x00", "[\x00, <open ended>"}, {"a\n\x1b", "", `a\n\x1b`},
-		{"", "\x00", "[, <open ended>"}, {"\xff", "\x00", `[\xff, <open ended> (prefix \xff)`}, {"k\xff", "l", `[k\xff, l) (prefix k\xff)`},
+		{"", "\x00", "[, <open ended>"}, {"\xff", "\x00", "[\xff, <open ended> (prefix \xff)"}, {"k\xff", "l", "[k\xff, l) (prefix k\xff)"},
 	} {
 		var out bytes.Buffer
 		p, err := printer.New("simple", &out, printer.Options{})
@@ -69,5 +68,17 @@ func TestIntervalsOfPermissions(t *testing.T) {
 		if want := "Role r\nKV Read:\n\t" + c.want + "\nKV Write:\n"; out.String() != want {
 			t.Errorf("printed %q, want %q", out.String(), want)
 		}
+	}
+}
+
+func TestPermissionsAreEscapedOnATerminal(t *testing.T) {
+	var out bytes.Buffer
+	p, err := printer.New("simple", &out, printer.Options{Terminal: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = p.RoleGet("r", &client.AuthRoleGetResponse{Perm: []*client.Permission{{Key: []byte("a\n\x1b")}}})
+	if want := "Role r\nKV Read:\n\ta\\n\\x1b\nKV Write:\n"; err != nil || out.String() != want {
+		t.Errorf("printed %q, %v, want %q", out.String(), err, want)
 	}
 }
