@@ -6,6 +6,9 @@ import (
 	"net/http"
 	"strings"
 
+	"quoin.dev/api/rpctypes"
+
+	"quoin.dev/server/gateway"
 	"quoin.dev/server/internal/limits/budget"
 )
 
@@ -27,6 +30,15 @@ func account(server *http.Server, b *budget.Budget) {
 			b.AddConnections(1)
 			defer b.AddConnections(-1)
 		}
+		// An HTTP/1 connection covers its one request, but HTTP/2 allows any number.
+		if r.ProtoMajor == 2 && isPage(r) {
+			var hold budget.Hold // it never waits for its client, so it is never reset
+			if budget.ClientOf(r.Context()).Begin(&hold, budget.Stream, nil) != nil {
+				http.Error(w, rpctypes.ErrTooManyRequests.Error(), http.StatusTooManyRequests)
+				return
+			}
+			defer hold.End()
+		}
 		handler.ServeHTTP(w, r)
 	})
 	server.ConnState = func(_ net.Conn, state http.ConnState) {
@@ -37,4 +49,10 @@ func account(server *http.Server, b *budget.Budget) {
 			b.AddConnections(-1)
 		}
 	}
+}
+
+// isPage reports whether a request is neither a gRPC call nor one of the JSON API. Their servers charge those.
+func isPage(r *http.Request) bool {
+	api := strings.HasPrefix(r.URL.Path, gateway.Path) || strings.HasPrefix(r.URL.Path, gateway.BetaPath)
+	return !api && !strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc")
 }

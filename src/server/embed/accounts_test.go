@@ -36,3 +36,40 @@ func TestWebSocketCountsAsAConnection(t *testing.T) {
 	w.Expect(socket.CloseNow()).To(Succeed())
 	w.Eventually(usedBytes, "20s").Should(BeZero())
 }
+
+func TestPagesOfOneHTTP2ConnectionAreCharged(t *testing.T) {
+	w, b := NewWithT(t), budget.New(budget.Options{LimitBytes: 64 << 20})
+	begun := make(chan struct{})
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		begun <- struct{}{}
+		<-r.Context().Done()
+	}))
+	server.EnableHTTP2, server.Config.HTTP2 = true, &http.HTTP2Config{MaxConcurrentStreams: 100_000}
+	server.Config.ConnContext = func(ctx context.Context, _ net.Conn) context.Context { return ctx }
+	account(server.Config, b)
+	server.StartTLS()
+	defer server.Close()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+
+	open, refused := 0, make(chan int)
+	for status := 0; status == 0; {
+		go func() {
+			request, _ := http.NewRequestWithContext(ctx, http.MethodGet, server.URL+"/health", nil)
+			if response, err := server.Client().Do(request); err == nil {
+				_ = response.Body.Close()
+				refused <- response.StatusCode
+			}
+		}()
+		select {
+		case <-begun:
+			open++
+			w.Expect(open).To(BeNumerically("<", 5000))
+		case status = <-refused:
+			w.Expect(status).To(Equal(http.StatusTooManyRequests))
+		}
+	}
+	w.Expect(open).To(BeNumerically(">", 500))
+	cancel()
+	w.Eventually(b.Clients, "20s").Should(BeEmpty())
+}

@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/net/trace"
 
+	"quoin.dev/pkg/scrape"
 	"quoin.dev/server/config"
 	"quoin.dev/server/gateway"
 	"quoin.dev/server/probe"
@@ -16,7 +17,7 @@ import (
 func (s *Server) clientHandler() (http.Handler, error) {
 	mux := s.metricsHandler()
 	mux.HandleFunc("/version", s.Member.ServeVersion)
-	mux.HandleFunc("/debug/vars", s.serveVars)
+	mux.Handle("/debug/vars", scrape.InTurn(http.HandlerFunc(s.serveVars)))
 	if s.web.gateway != nil {
 		api := s.redirectHTTP(s.web.gateway, s.Member.ServesKeys)
 		mux.Handle(gateway.Path, api)

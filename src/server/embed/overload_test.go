@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/coder/websocket"
 	. "github.com/onsi/gomega"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -141,32 +143,117 @@ func TestLargeRequestsWaitBeforeTheyAreRead(t *testing.T) {
 	m.awaitNoCalls()
 }
 
-func TestWatchersThatDoNotReadMakeWayForOneThatDoes(t *testing.T) {
-	m := startSmallMember(t)
-	watch := func(conn *grpc.ClientConn) pb.Watch_WatchClient {
-		stream, err := pb.NewWatchClient(conn).Watch(t.Context())
-		m.Expect(err).NotTo(HaveOccurred())
-		m.Expect(stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
-			CreateRequest: &pb.WatchCreateRequest{Key: everything.Key, RangeEnd: everything.RangeEnd, StartRevision: 1},
-		}})).To(Succeed())
-		return stream
-	}
-	greedy := m.connect()
-	for range 100 {
-		watch(greedy)
-	}
-	m.awaitUse(budget.WatchEvents, BeNumerically(">", 7_000_000))
-	reading := watch(m.connect())
-	for next := int64(2); next < 2+smallMemberKeys; {
-		response, err := reading.Recv()
+// watch opens a stream with one watcher of everything.
+func (m *smallMember) watch(conn *grpc.ClientConn, start int64) pb.Watch_WatchClient {
+	stream, err := pb.NewWatchClient(conn).Watch(m.t.Context())
+	m.Expect(err).NotTo(HaveOccurred())
+	m.Expect(stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
+		CreateRequest: &pb.WatchCreateRequest{Key: everything.Key, RangeEnd: everything.RangeEnd, StartRevision: start, PrevKv: true},
+	}})).To(Succeed())
+	m.Expect(stream.Recv()).To(HaveField("Created", BeTrue()))
+	return stream
+}
+
+// expectEvents reads the events of n revisions.
+func (m *smallMember) expectEvents(stream pb.Watch_WatchClient, start, n int64) {
+	for next := start; next < start+n; {
+		response, err := stream.Recv()
 		m.Expect(err).NotTo(HaveOccurred())
 		for _, e := range response.Events {
 			m.Expect(e.Kv.ModRevision).To(Equal(next))
 			next++
 		}
-		m.Expect(m.stats().UsedBytes[budget.WatchEvents]).To(BeNumerically("<", 17_000_000))
+		m.Expect(m.stats().UsedBytes[budget.WatchEvents]).To(BeNumerically("<", m.stats().LimitBytes*3/4))
 	}
+}
+
+func TestWatchersThatDoNotReadMakeWayForOneThatDoes(t *testing.T) {
+	m := startSmallMember(t)
+	greedy := m.connect()
+	// They share no event, and together they need more than the memory.
+	for i := range int64(smallMemberKeys) {
+		put := &pb.PutRequest{Key: fmt.Appendf(nil, "k%03d", i), Value: make([]byte, smallValueBytes)}
+		m.Expect(pb.NewKVClient(greedy).Put(t.Context(), put)).NotTo(BeNil())
+		m.watch(greedy, 2+smallMemberKeys+i)
+	}
+	m.expectEvents(m.watch(m.connect(), 1), 2, smallMemberKeys)
 	m.Eventually(m.stats, "60s").Should(HaveField("Reset", BeNumerically(">", 0)))
+}
+
+// Fault 501. Counted for each watcher, the first event alone would exceed the memory.
+func TestPausedWatchersShareTheirEvents(t *testing.T) {
+	m := startSmallMember(t)
+	const watchers, puts, start = 150, 3, 2 + smallMemberKeys
+	conn := m.connect()
+	var paused []pb.Watch_WatchClient
+	for range watchers {
+		paused = append(paused, m.watch(conn, start))
+	}
+	reading := m.watch(m.connect(), start)
+	for i := range int64(puts) {
+		m.Expect(pb.NewKVClient(conn).Put(t.Context(), &pb.PutRequest{Key: []byte("k"), Value: make([]byte, 1_000_000)})).NotTo(BeNil())
+		m.expectEvents(reading, start+i, 1)
+	}
+	m.Expect(m.stats().UsedBytes[budget.WatchEvents]).To(BeNumerically("~", 5_000_000, 4_000_000))
+	for _, stream := range paused[:watchers/10] {
+		m.expectEvents(stream, start, puts)
+	}
+	m.Expect(m.stats().Reset).To(BeZero())
+	m.Expect(conn.Close()).To(Succeed())
+	m.awaitUse(budget.WatchEvents, BeZero())
+}
+
+// Fault 446.
+func TestRequestIsChargedForWhatItDecodesTo(t *testing.T) {
+	t.Parallel()
+	w, cfg := NewWithT(t), settings(t)
+	cfg.Limits.MemoryBudgetBytes = 128 << 20
+	address := startServing(t, cfg).ClientAddrs()[0].String()
+	kv, url := pb.NewKVClient(connect(t, address)), "http://"+address+"/v3/kv/txn"
+	for comparisons, want := range map[int]string{100_000: "too many operations", 130_000: "the request exceeds the memory limit"} {
+		txn := &pb.TxnRequest{Compare: slices.Repeat([]*pb.Compare{{}}, comparisons)}
+		for _, compressor := range []string{"identity", gzip.Name} {
+			w.Expect(kv.Txn(t.Context(), txn, grpc.UseCompressor(compressor))).Error().To(MatchError(ContainSubstring(want)), compressor)
+		}
+		text := `{"compare":[` + strings.Repeat("{},", comparisons-1) + "{}]}"
+		w.Expect(ask(speaking(t, 1, nil), http.MethodPost, url, text)).To(ContainSubstring(want), "JSON")
+
+		socket, _, err := websocket.Dial(t.Context(), url, nil)
+		w.Expect(err).NotTo(HaveOccurred())
+		w.Expect(socket.Write(t.Context(), websocket.MessageText, []byte(text))).To(Succeed())
+		_, response, err := socket.Read(t.Context())
+		w.Expect(string(response), err).To(ContainSubstring(want), "WebSocket")
+		_ = socket.CloseNow()
+	}
+}
+
+func TestJSONStreamsAreChargedForTheirLargestMessage(t *testing.T) {
+	m := startSmallMember(t)
+	message := []byte(strings.Repeat(" ", 2_000_000) + `{"ID":1}`)
+	accepted := 0
+	for ; accepted < 64; accepted++ {
+		socket, _, err := websocket.Dial(t.Context(), "http://"+m.address+"/v3/lease/keepalive", nil)
+		m.Expect(err).NotTo(HaveOccurred())
+		defer func() { _ = socket.CloseNow() }()
+		go func() { _ = socket.Write(t.Context(), websocket.MessageText, message) }() // a refusal ends it early
+		_, response, err := socket.Read(t.Context())
+		m.Expect(err).NotTo(HaveOccurred())
+		if !strings.Contains(string(response), "result") {
+			m.Expect(string(response)).To(ContainSubstring("too many requests"))
+			break
+		}
+	}
+	m.Expect(accepted).To(BeNumerically("~", 5, 3))
+}
+
+func TestLongJSONWatchBodyLeavesTheMemoryForRequests(t *testing.T) {
+	m := startSmallMember(t)
+	body := strings.Repeat(" ", 2_000_000) + `{"create_request":{"key":"eA=="}}`
+	response, err := http.Post("http://"+m.address+"/v3/watch", "application/json", strings.NewReader(body))
+	m.Expect(err).NotTo(HaveOccurred())
+	defer func() { _ = response.Body.Close() }()
+	m.Expect(response.StatusCode).To(Equal(http.StatusOK))
+	m.Expect(m.stats().UsedBytes[budget.LargeRequests]).To(BeZero())
 }
 
 func TestGatewayWatchersThatDoNotReadMakeWayForOneThatDoes(t *testing.T) {
@@ -180,10 +267,10 @@ func TestGatewayWatchersThatDoNotReadMakeWayForOneThatDoes(t *testing.T) {
 		m.Expect(fmt.Fprintf(conn, "POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", len(body), body)).NotTo(BeZero())
 		return bufio.NewReader(conn)
 	}
-	for range 20 {
+	for range 100 {
 		watch()
 	}
-	m.awaitUse(budget.WatchEvents, BeNumerically(">", 7_000_000))
+	m.awaitUse(budget.WatchEvents, BeNumerically(">", m.stats().ClientLimitBytes*3/4))
 	response, err := http.ReadResponse(watch(), nil)
 	m.Expect(err).NotTo(HaveOccurred())
 	lines := bufio.NewReader(response.Body)
@@ -191,7 +278,7 @@ func TestGatewayWatchersThatDoNotReadMakeWayForOneThatDoes(t *testing.T) {
 		line, err := lines.ReadString('\n')
 		m.Expect(err).NotTo(HaveOccurred())
 		events += strings.Count(line, `"value"`)
-		m.Expect(m.stats().UsedBytes[budget.WatchEvents]).To(BeNumerically("<", m.stats().LimitBytes/2))
+		m.Expect(m.stats().UsedBytes[budget.WatchEvents]).To(BeNumerically("<", m.stats().LimitBytes*3/4))
 	}
 	m.Eventually(m.stats, "60s").Should(HaveField("Reset", BeNumerically(">", 0)))
 }

@@ -7,13 +7,13 @@ import (
 	"net/http"
 	"time"
 
+	"quoin.dev/pkg/vtcodec"
+
 	"quoin.dev/server/internal/limits/budget"
 )
 
 // readAhead buffers a body of at most MaxMessageBytes, and returns when the budget admits it. The returned reader replays the data, and
 // then any read error.
-//
-// A body of known size is charged before it is read. Any other is charged as it arrives; see chargedBody.
 func (g *Gateway) readAhead(w http.ResponseWriter, r *http.Request) (io.ReadCloser, error) {
 	most := int64(g.options.MaxMessageBytes)
 	body, relay := http.MaxBytesReader(w, r.Body, most), relayOf(r.Context())
@@ -21,24 +21,30 @@ func (g *Gateway) readAhead(w http.ResponseWriter, r *http.Request) (io.ReadClos
 		return replay(io.ReadAll(body)), nil
 	}
 	source := &chargedBody{Reader: body, g: g, ctx: r.Context(), relay: relay, mostBytes: most}
+	defer func() { g.unadmittedBytes.Add(-source.unadmittedBytes) }()
 	var text []byte
-	var err error
+	var err, refusal error
 	read := func() error {
 		relay.Block(budget.In, source.mostBytes)
 		defer relay.Unblock()
 		text, err = io.ReadAll(source)
 		return source.refusal
 	}
-	if r.ContentLength >= 0 {
-		source.mostBytes, source.admitted = min(most, r.ContentLength), true
-		refusal := relay.Receive(r.Context(), source.mostBytes, read)
-		return replay(text, err), refusal
+	// A body of known size is charged before it is read, and any other as it arrives.
+	if source.admitted = r.ContentLength >= 0; source.admitted {
+		source.mostBytes = min(most, r.ContentLength)
+		refusal = relay.Receive(r.Context(), source.mostBytes, read)
+	} else {
+		refusal = read()
 	}
-	defer func() { g.unadmittedBytes.Add(-source.unadmittedBytes) }()
-	if read() == nil && !source.admitted {
-		source.refusal = relay.Arrived(r.Context(), int64(len(text)), int64(len(text)))
+	switch size := int64(len(text)); {
+	case refusal != nil:
+	case g.streaming[r.URL.Path]: // it may last forever, and is decoded one message at a time
+		refusal = relay.Park()
+	default:
+		refusal = relay.Decode(r.Context(), size, vtcodec.JSONExpansion(text), func() int64 { return size })
 	}
-	return replay(text, err), source.refusal
+	return replay(text, err), refusal
 }
 
 func replay(text []byte, err error) io.ReadCloser { return &replayedBody{text, cmp.Or(err, io.EOF)} }

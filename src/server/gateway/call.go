@@ -13,6 +13,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/server/internal/limits/budget"
 )
 
 // drainTimeout bounds how long a call waits for outstanding responses after a request message fails to decode.
@@ -49,7 +51,9 @@ func newCall(ctx context.Context) (context.Context, *call) {
 // fail cancels the call because a message cannot be decoded.
 func (c *call) fail(err error) {
 	c.mu.Lock()
-	if c.err == nil {
+	if c.err == nil && errors.Is(err, budget.ErrBusy) {
+		c.err = err
+	} else if c.err == nil {
 		c.err = status.Error(codes.InvalidArgument, err.Error())
 	}
 	wait := c.unanswered > 0
@@ -158,5 +162,6 @@ func (s *callStream) RecvMsg(m any) error {
 // streamBody is the body of a call.
 type streamBody struct {
 	io.ReadCloser
-	call *call
+	call  *call
+	relay *relay // nil unless the messages are charged as they are read
 }

@@ -19,6 +19,8 @@ import (
 	"quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/v3electionpb"
 	"quoin.dev/api/v3lockpb"
+
+	"quoin.dev/server/internal/limits/budget"
 )
 
 // errMessageTooLarge ends a request whose message is larger than Options allow.
@@ -99,10 +101,13 @@ func countKeyValues(response any) (n int) {
 // NewDecoder decodes a sequence of messages. Each is limited to maxBytes, including leading whitespace. In a stream, a message can
 // reach twice that, because read-ahead counts toward the previous message. A decoding error fails the call.
 func (c codec) NewDecoder(r io.Reader) runtime.Decoder {
-	limited := &messageReader{from: r}
+	limited := &messageReader{from: r, maxBytes: c.maxBytes}
+	if body, ok := r.(*streamBody); ok {
+		limited.relay = body.relay
+	}
 	decoder := c.Marshaler.NewDecoder(limited)
 	return runtime.DecoderFunc(func(v any) error {
-		limited.left = c.maxBytes
+		limited.readBytes = 0
 		err := withPublicNames(decoder.Decode(v))
 		if body, ok := r.(*streamBody); ok && errors.Is(err, io.EOF) {
 			body.call.onEOF()
@@ -131,19 +136,33 @@ func withPublicNames(err error) error {
 	return err
 }
 
-// messageReader fails once more than left bytes were read.
+// messageReader fails once more than maxBytes of a message were read. A decoder keeps the buffer of its largest message, so the relay
+// of a stream is charged for that until it ends.
 type messageReader struct {
-	from io.Reader
-	left int
+	from                           io.Reader
+	relay                          *relay // nil: nothing is charged
+	readBytes, maxBytes, keptBytes int
 }
+
+// A decoder's buffer doubles, and a WebSocket has a second decoder. The charge of a stream includes freeMessageBytes.
+const (
+	keptCopies       = 4
+	freeMessageBytes = 1 << 10
+)
 
 // Read implements io.Reader.
 func (m *messageReader) Read(p []byte) (int, error) {
-	if m.left <= 0 {
+	if m.readBytes >= m.maxBytes {
 		return 0, errMessageTooLarge
 	}
-	n, err := m.from.Read(p[:min(len(p), m.left)])
-	m.left -= n
+	n, err := m.from.Read(p[:min(len(p), m.maxBytes-m.readBytes)])
+	m.readBytes += n
+	if more := m.readBytes - freeMessageBytes - m.keptBytes; more > 0 && m.relay != nil {
+		if !m.relay.Keep(int64(more) * keptCopies) {
+			return 0, budget.ErrBusy
+		}
+		m.keptBytes += more
+	}
 	return n, err
 }
 

@@ -178,24 +178,25 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		g.mux.ServeHTTP(out, r)
 		return
 	}
-	body := r.Body
+	body := &streamBody{ReadCloser: r.Body}
 	if !whole {
+		body.relay = relay
 		_ = control.EnableFullDuplex() // by default, HTTP/1 stops reading the body once the response starts
 		if r.ProtoMajor == 1 {
 			// If the response ends before the body does, the rest of the body must not be parsed as the next request.
 			w.Header().Set("Connection", "close")
-			duplex := newDuplexBody(body)
+			duplex := newDuplexBody(r.Body)
 			defer func() {
 				_ = control.Flush()
 				duplex.end(ctx)
 			}()
-			body = duplex
+			body.ReadCloser = duplex
 		}
 	}
 	callCtx, call := newCall(r.Context())
 	defer call.cancel()
 	r = r.WithContext(callCtx)
-	r.Body = &streamBody{body, call}
+	body.call, r.Body = call, body
 	g.mux.ServeHTTP(out, r)
 }
 

@@ -416,7 +416,7 @@ func TestWebSocketEnds(t *testing.T) {
 	})
 	t.Run("when a message is too large", func(t *testing.T) {
 		conn := s.dial(t, "/v3/watch", nil)
-		_ = conn.Write(t.Context(), websocket.MessageText, make([]byte, maxMessage+1))
+		_ = conn.Write(t.Context(), websocket.MessageText, []byte(strings.Repeat(" ", maxMessage+1)))
 		_, _, err := conn.Read(t.Context())
 		w.Expect(websocket.CloseStatus(err)).To(Equal(websocket.StatusMessageTooBig))
 	})

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/coder/websocket"
 )
@@ -45,7 +46,8 @@ func (g *Gateway) serveSocket(w http.ResponseWriter, r *http.Request) {
 		return // Accept has written the error response
 	}
 	defer func() { _ = socket.CloseNow() }()
-	socket.SetReadLimit(int64(g.options.MaxMessageBytes))
+	// The socket notices its limit one byte late, and a newline follows each message. The decoder must not reach its own first.
+	socket.SetReadLimit(int64(g.options.MaxMessageBytes - 2))
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 
@@ -58,47 +60,85 @@ func (g *Gateway) serveSocket(w http.ResponseWriter, r *http.Request) {
 	lines := &socketWriter{ctx: ctx, socket: socket, header: http.Header{}}
 	callCtx, call := newCall(ctx)
 	defer call.cancel()
-	g.mux.ServeHTTP(lines, asRequest(r.WithContext(callCtx), socket.Subprotocol(), &streamBody{body, call}))
+	r = asRequest(r.WithContext(callCtx), socket.Subprotocol(), body)
+	if g.streaming[r.URL.Path] {
+		r.Body = &streamBody{body, call, relayOf(ctx)}
+	} else {
+		unread := *r
+		r.Body = &lateBody{read: sync.OnceValues(func() (io.ReadCloser, error) { return g.readAhead(lines, &unread) })}
+	}
+	g.mux.ServeHTTP(lines, r)
 	lines.finish()
 	if ctx.Err() == nil {
 		_ = socket.Close(websocket.StatusNormalClosure, "")
 	}
 }
 
+// lateBody reads ahead only once a handler wants the message, so that a wrong path is reported without one.
+type lateBody struct {
+	read func() (io.ReadCloser, error)
+}
+
+// Read implements io.Reader.
+func (b *lateBody) Read(p []byte) (int, error) {
+	body, err := b.read()
+	if err != nil {
+		return 0, err
+	}
+	return body.Read(p)
+}
+
+// Close implements io.Closer.
+func (*lateBody) Close() error { return nil }
+
 // receive copies messages to a pipe until the socket closes. It closes the pipe after the first message if the request is not a
 // stream, or if that message is empty, like an empty request body. It also closes the pipe after truncated JSON, since the next
 // message is not a continuation.
 func receive(ctx context.Context, socket *websocket.Conn, to *io.PipeWriter, stream bool) error {
 	for first, open := true, true; ; first = false {
-		_, message, err := socket.Read(ctx)
+		_, message, err := socket.Reader(ctx)
 		if err != nil {
 			return err
 		}
 		if !open {
+			if _, err := io.Copy(io.Discard, message); err != nil {
+				return err
+			}
 			continue
 		}
-		if _, err := to.Write(append(message, '\n')); err != nil {
+		empty, truncated, err := forward(message, to)
+		switch {
+		case err != nil:
 			return err
-		}
-		if isTruncated(message) {
+		case truncated:
 			open = false
 			_ = to.CloseWithError(io.ErrUnexpectedEOF)
-		} else if !stream || first && len(bytes.TrimSpace(message)) == 0 {
+		case !stream || first && empty:
 			open = false
 			_ = to.Close()
 		}
 	}
 }
 
-// isTruncated reports whether text ends in the middle of a JSON value.
-func isTruncated(text []byte) bool {
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	for {
-		if err := decoder.Decode(new(json.RawMessage)); err != nil {
-			return errors.Is(err, io.ErrUnexpectedEOF)
-		}
+// forward copies a message as it arrives, so that its reader can charge it. It reports whether the message has no JSON value, or ends
+// in the middle of one.
+func forward(message io.Reader, to io.Writer) (empty, truncated bool, err error) {
+	copied := io.TeeReader(io.MultiReader(message, strings.NewReader("\n")), to)
+	decoder := json.NewDecoder(copied)
+	end := decoder.Decode(new(skipped))
+	empty = errors.Is(end, io.EOF)
+	for end == nil {
+		end = decoder.Decode(new(skipped))
 	}
+	_, err = io.Copy(io.Discard, copied) // what follows a syntax error
+	return empty, errors.Is(end, io.ErrUnexpectedEOF), err
 }
+
+// skipped is a JSON value that is not kept.
+type skipped struct{}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (skipped) UnmarshalJSON([]byte) error { return nil }
 
 // asRequest converts a WebSocket upgrade to the equivalent POST request.
 func asRequest(r *http.Request, subprotocol string, body io.ReadCloser) *http.Request {

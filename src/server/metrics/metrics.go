@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"quoin.dev/pkg/scrape"
 	"quoin.dev/server/audit"
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/limits/connlimit"
@@ -67,5 +68,6 @@ func Handler(o Options) http.Handler {
 	if o.Certificates != nil {
 		r.MustRegister(certificates(o.Certificates))
 	}
-	return promhttp.InstrumentMetricHandler(r, promhttp.HandlerFor(merge(r, o.Additional), promhttp.HandlerOpts{}))
+	page := promhttp.HandlerFor(merge(r, o.Additional), promhttp.HandlerOpts{})
+	return scrape.InTurn(promhttp.InstrumentMetricHandler(r, page))
 }

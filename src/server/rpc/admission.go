@@ -80,17 +80,20 @@ type unaryCall struct {
 	request      any
 	requestBytes int
 	response     outgoing
+	ration       ration
+	hasRation    bool
 }
 
 func (a *admission) unary(method string, handler grpc.MethodHandler) grpc.MethodHandler {
-	lifetime := lifetimeOf(method)
+	lifetime, ration := lifetimeOf(method), newRation(method)
 	return func(server any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor) (any, error) {
 		growStack(false)
-		c := &unaryCall{decodeByGRPC: decode}
+		c := &unaryCall{decodeByGRPC: decode, ration: ration}
 		if err := c.begin(ctx, a, budget.Unary); err != nil {
 			return nil, toWire(err)
 		}
 		defer c.end()
+		defer c.returnRation()
 		c.hold.SetLifetime(lifetime)
 		begun := monotonic()
 		response, err := handler(server, &c.callContext, c.decode, interceptor)
@@ -139,10 +142,11 @@ func (c *unaryCall) decode(request any) (err error) {
 	if errors.Is(err, io.EOF) {
 		return status.Error(codes.Internal, "cardinality violation: received no request message from non-client-streaming RPC")
 	}
-	if err == nil {
-		c.request = request
+	if err != nil {
+		return err
 	}
-	return err
+	c.request = request
+	return c.awaitRation()
 }
 
 // receiveUnmeasured lets gRPC read the request, which is charged once it is decoded.
@@ -158,7 +162,7 @@ func (c *unaryCall) receiveUnmeasured(request any) (bytes int, err error) {
 		return 0, err
 	}
 	bytes = encodedSize(request)
-	return bytes, toWire(c.hold.Arrived(c, int64(bytes), int64(bytes)))
+	return bytes, toWire(c.hold.Decode(c, int64(bytes), 0, func() int64 { return int64(bytes) }))
 }
 
 // stream is a grpc.StreamServerInterceptor. It is the first one, so that the others see the messages before they are encoded.
@@ -175,6 +179,9 @@ func (a *admission) stream(server any, stream grpc.ServerStream, info *grpc.Stre
 		return toWire(err)
 	}
 	defer s.call.end()
+	if a.standard && kind == budget.Watch {
+		s.call.hold.CopyEvents()
+	}
 	s.call.hold.SetLifetime(lifetimeOf(info.FullMethod))
 	defer s.observeSent(struct{}{})
 	return handler(server, s)

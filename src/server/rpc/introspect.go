@@ -34,7 +34,7 @@ func (t *top) Profile(ctx context.Context, r *usagepb.ProfileRequest) (*usagepb.
 	var err error
 	switch {
 	case r.Name == "goroutine", r.Name == "heap":
-		err = pprof.Lookup(r.Name).WriteTo(&b, 0)
+		err = profileInTurn(ctx, &b, pprof.Lookup(r.Name))
 	case r.Name == "cpu" && r.Seconds >= 1 && r.Seconds <= maxProfileSeconds:
 		err = profileCPU(ctx, &b, time.Duration(r.Seconds)*time.Second)
 	default:
@@ -44,6 +44,16 @@ func (t *top) Profile(ctx context.Context, r *usagepb.ProfileRequest) (*usagepb.
 		return nil, err
 	}
 	return &usagepb.ProfileResponse{Profile: b.Bytes()}, nil
+}
+
+// profileInTurn waits for a turn first, because a profile takes megabytes to collect and to compress.
+func profileInTurn(ctx context.Context, w io.Writer, p *pprof.Profile) error {
+	done, err := holdOf(ctx).Turn(ctx)
+	if err != nil {
+		return toWire(err)
+	}
+	defer done()
+	return p.WriteTo(w, 0)
 }
 
 func profileCPU(ctx context.Context, w io.Writer, d time.Duration) error {

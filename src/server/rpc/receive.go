@@ -10,6 +10,8 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 
+	"quoin.dev/pkg/vtcodec"
+
 	"quoin.dev/server/internal/limits/budget"
 )
 
@@ -44,7 +46,9 @@ func (c *callContext) receive(v any) (bytes int, err error) {
 	}
 	data, err := c.read(size)
 	if err == nil && c.prefix[0] != 0 {
-		data, err = c.decompress(data)
+		data, err = c.decompress(data, v)
+	} else if err == nil {
+		err = c.admitDecoded(data, v, func() int64 { return size })
 	}
 	if err != nil {
 		data.Free()
@@ -72,17 +76,30 @@ func (c *callContext) read(size int64) (data mem.BufferSlice, err error) {
 	return data, toWire(err)
 }
 
+// admitDecoded returns when the budget admits what data takes once it is decoded into v. See budget.Hold.Decode for waiting.
+func (c *callContext) admitDecoded(data mem.BufferSlice, v any, waiting func() int64) error {
+	expansionBytes := vtcodec.Expansion(data, v)
+	if expansionBytes == 0 && c.prefix[0] == 0 {
+		return nil
+	}
+	return toWire(c.hold.Decode(c, int64(data.Len()), expansionBytes, waiting))
+}
+
 // decompress frees a compressed request, and returns its content like read. It waits for memory without the content.
-func (c *callContext) decompress(compressed mem.BufferSlice) (mem.BufferSlice, error) {
+func (c *callContext) decompress(compressed mem.BufferSlice, v any) (mem.BufferSlice, error) {
 	defer compressed.Free()
 	data, err := c.inflate(compressed)
-	size := int64(data.Len())
-	if err != nil || c.hold.Covers(size) {
+	if err != nil {
 		return data, err
 	}
-	data.Free()
-	if err := c.hold.Arrived(c, size, int64(compressed.Len())); err != nil {
-		return nil, toWire(err)
+	waited := false
+	err = c.admitDecoded(data, v, func() int64 {
+		data.Free()
+		data, waited = nil, true
+		return int64(compressed.Len())
+	})
+	if err != nil || !waited {
+		return data, err
 	}
 	return c.inflate(compressed)
 }

@@ -112,12 +112,11 @@ func newWatchMessage(h *pb.ResponseHeader, r *watch.Reply, frames [][]byte, more
 
 // areSmall reports whether copying the frames costs less than having gRPC handle each one.
 func areSmall(frames [][]byte) bool {
-	const smallBytes = 256 // on average
 	sizeBytes := 0
 	for _, f := range frames {
 		sizeBytes += len(f)
 	}
-	return sizeBytes <= len(frames)*smallBytes
+	return sizeBytes <= len(frames)*watch.CopiedBytes // on average
 }
 
 // MarshalBuffers returns the encoded message.

@@ -1,6 +1,10 @@
 package watch
 
-import "sync"
+import (
+	"sync"
+
+	"quoin.dev/server/internal/limits/budget"
+)
 
 // pooledEvents bounds the capacity for events that a recycled entry keeps.
 const pooledEvents = 16
@@ -18,6 +22,7 @@ type entry struct {
 	replied   int       // events that were returned in earlier replies
 	revisions int
 	bytes     int
+	memory    budget.Events
 	epoch     uint64
 	dropped   bool // the client may no longer get it
 }

@@ -1,12 +1,14 @@
 package watch
 
 import (
+	"bytes"
 	"context"
 	"sync"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"quoin.dev/pkg/damage"
+	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/storage/mvcc"
 )
 
@@ -33,6 +35,8 @@ type Event struct {
 	frame   []byte    // encoded as a field of a WatchResponse
 	alone   [1][]byte // holds frame: the Frames of every reply that has only this event
 
+	memory budget.Shared // of both frames
+
 	prev     sync.Once
 	withPrev []byte // the frame with the previous value, built on first use
 }
@@ -53,6 +57,10 @@ func newEvent(c *mvcc.Change) *Event {
 	e := &Event{Key: c.Key, Revision: c.Revision, Delete: c.Tombstone, created: !c.Tombstone && c.Version == 1}
 	e.frame = frameOf(head, c.Raw, tail)
 	e.alone[0] = e.frame
+	if at := bytes.Index(e.frame, c.Key); at >= 0 {
+		e.Key = e.frame[at:][:len(c.Key)] // c.Key would keep the whole row in memory
+	}
+	e.memory.Grow(len(e.frame))
 	return e
 }
 
@@ -103,6 +111,7 @@ func (e *Event) setPrev(kv []byte) {
 	var space [16]byte
 	head := protowire.AppendTag(space[:0], eventPrevKVField, protowire.BytesType)
 	e.withPrev = frameOf(payload(e.frame), protowire.AppendVarint(head, uint64(len(kv))), kv)
+	e.memory.Grow(len(e.withPrev))
 }
 
 // payload returns the content of a length-delimited field.

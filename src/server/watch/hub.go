@@ -19,6 +19,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/storage/mvcc"
 )
 
@@ -81,9 +82,10 @@ type Hub struct {
 	dispatched  int64                // every batch up to this revision was matched
 	lagging     map[*Stream]struct{} // streams with unsynced watchers
 	touched     []touch
-	heldStreams []*Stream // streams that were offered events in the current catch-up step
-	sinceYield  int       // calls of yield since it last released mu
-	asking      []*Stream // streams whose progress requests wait for the next round
+	shared      []*budget.Shared // reused by Stream.offer
+	heldStreams []*Stream        // streams that were offered events in the current catch-up step
+	sinceYield  int              // calls of yield since it last released mu
+	asking      []*Stream        // streams whose progress requests wait for the next round
 
 	catchUpWake chan struct{} // signalled when unsynced watchers may be able to make progress
 }
@@ -184,6 +186,7 @@ func (s *Stream) Close() {
 		s.hub.remove(w)
 		s.hub.yield()
 	}
+	s.returnMemory()
 }
 
 // yield is called with mu held, once per iteration of a long loop. It briefly releases mu now and then, so anything that mu guards

@@ -26,6 +26,9 @@ const (
 	watcherBytes = 256
 )
 
+// CopiedBytes is the size up to which an event is cheaper to copy into each response than to share. Those count for each stream.
+const CopiedBytes = 256
+
 // Reply is one watch response.
 type Reply struct {
 	ID       int64
@@ -65,6 +68,7 @@ type Stream struct {
 	events      int
 	control     int // number of queued replies without events
 	full        bool
+	sharing     bool // the last dequeued entry awaits handedOver
 	denied      int  // the size of the last events that the budget did not grant; 0 once it grants any
 	held        bool // a catch-up step is adding events, which go out together when it is over
 }
@@ -137,6 +141,7 @@ func (s *Stream) Ready(ctx context.Context) error {
 func (s *Stream) pop() *entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.handedOver()
 	e := s.first
 	if e == nil || (s.held && e.control == nil) {
 		return nil
@@ -146,7 +151,7 @@ func (s *Stream) pop() *entry {
 	}
 	s.bytes -= e.bytes
 	s.events -= len(e.events)
-	s.hold.Dequeue(chargeOf(e.bytes, len(e.events)))
+	s.sharing = s.hold.Dequeue(&e.memory)
 	if e.control != nil {
 		s.control--
 		signal(s.sent)
@@ -161,6 +166,25 @@ func (s *Stream) pop() *entry {
 		s.hub.wakeCatchUp()
 	}
 	return e
+}
+
+// handedOver reports to the budget that the caller of Next is done with the last dequeued entry. The caller holds mu.
+func (s *Stream) handedOver() {
+	if s.sharing {
+		s.sharing = false
+		s.hold.HandedOver()
+	}
+}
+
+// returnMemory ends the charge for the queue of a closed stream.
+func (s *Stream) returnMemory() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.handedOver()
+	for e := s.first; e != nil; e = e.next {
+		s.sharing = s.hold.Dequeue(&e.memory)
+		s.handedOver()
+	}
 }
 
 // queueControl queues a reply without events. Later events never overtake it.
@@ -192,22 +216,31 @@ func (s *Stream) offer(w *Watcher, revision int64, events []*Event) bool {
 	if s.full {
 		return false
 	}
-	bytes, revisions := 0, 0
+	bytes, revisions, shared := 0, 0, s.hub.shared[:0]
 	for i, ev := range events {
 		if bytes += len(ev.frame); i == 0 || ev.Revision != events[i-1].Revision {
 			revisions++
 		}
+		if len(ev.frame) > CopiedBytes {
+			shared = append(shared, &ev.memory)
+		}
 	}
-	if !s.hold.Queue(chargeOf(bytes, len(events)), !w.behind) {
+	e := w.open
+	joins := e != nil && e.epoch == s.epoch && e.revisions+revisions <= replyRevisions && e.bytes < replyBytes
+	if !joins {
+		e = newEventsEntry(w, s.epoch)
+	}
+	granted := s.hold.Queue(&e.memory, chargeOf(bytes, len(events)), shared, !w.behind)
+	clear(shared)
+	s.hub.shared = shared
+	if !granted {
 		s.denied = int(chargeOf(bytes, len(events)))
 		s.hub.wakeCatchUp()
 		return false
 	}
 	s.denied = 0
 	w.resume = events[len(events)-1].Revision + 1
-	e := w.open
-	if e == nil || e.epoch != s.epoch || e.revisions+revisions > replyRevisions || e.bytes >= replyBytes {
-		e = newEventsEntry(w, s.epoch)
+	if !joins {
 		w.open = e
 		s.push(e)
 	}

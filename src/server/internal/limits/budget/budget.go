@@ -42,7 +42,7 @@ const (
 	QueuedRequests            // calls that had to wait, with the part of their requests that arrived meanwhile
 	LargeRequests
 	LargeResponses   // including the memory to sort them
-	WatchEvents      // queued or being sent. An event counts once for each watcher, although they may share it.
+	WatchEvents      // queued or being sent. An event counts once, however many streams share it.
 	BufferedRequests // read before they are admitted; see Hold.Receive
 
 	// Uses is the number of uses.
@@ -59,7 +59,7 @@ var uses = [Uses]struct {
 	QueuedRequests:   {"queued_requests", 25},
 	LargeRequests:    {"large_requests", 12},
 	LargeResponses:   {"large_responses", 45},
-	WatchEvents:      {"watch_events", 12},
+	WatchEvents:      {"watch_events", 12}, // for backlogs; see allowsEvents
 	BufferedRequests: {"buffered_requests", 15},
 }
 
@@ -123,7 +123,7 @@ type Budget struct {
 	// mu guards what follows, and the accounts of all clients. It is taken after Hold.mu.
 	//
 	//	total = Σ used
-	//	used[u] = Σ Client.used[u], plus ConnectionBytes per connection if u is Connections
+	//	used[u] = Σ Client.used[u], plus the connections or the shared events if u is their use
 	//	floors[u] = Σ min(Client.used[u], floorBytes)
 	mu                  sync.Mutex
 	limitBytes          int64
@@ -317,12 +317,18 @@ func (b *Budget) grant(q *queue, u Use) {
 		case b.allowsNext(u, w.bytes):
 			b.add(w.flow.client, u, w.bytes)
 			q.serve(nil)
-		case b.used[u] == 0: // nothing that it could wait for is certain to end
-			q.serve(b.refuse())
-		default:
+		case b.used[u] > 0 || b.waitsForEvents(w.bytes):
 			return
+		default: // nothing that it could wait for is certain to end
+			q.serve(b.refuse())
 		}
 	}
+}
+
+// waitsForEvents reports whether bytes more would fit without the watch events. Those are sent, or their streams are reset.
+func (b *Budget) waitsForEvents(bytes int64) bool {
+	excess := b.total + bytes - b.refuseAt
+	return excess > 0 && excess <= b.used[WatchEvents]
 }
 
 func (b *Budget) refuse() error {

@@ -85,11 +85,11 @@ func TestResponseThatCanNeverFit(t *testing.T) {
 	err := call.Reserve(t.Context(), 600*mib)
 	w.Expect(status.Code(err)).To(Equal(codes.ResourceExhausted))
 	w.Expect(err).To(MatchError(ContainSubstring("it needs at least 629 MB, and this member allows 483 MB; read in pages")))
-	w.Expect(call.Fits(400 * mib)).To(Succeed())
+	w.Expect(call.MaxBytes()).To(BeNumerically(">", 400*mib))
 
 	resident = 2048 * mib
 	b.sweep(time.Now())
-	w.Expect(call.Fits(400 * mib)).NotTo(Succeed())
+	w.Expect(call.MaxBytes()).To(BeNumerically("<", 400*mib))
 	w.Expect(call.Reserve(t.Context(), 200*mib)).To(Succeed(), "an index above the limit must not stop all reads")
 }
 
@@ -226,55 +226,6 @@ func TestStalledCallsAreReset(t *testing.T) {
 			w.Expect([]int32{response.resets.Load(), request.resets.Load(), watch.resets.Load()}).To(HaveEach(BeZero()))
 		})
 	})
-}
-
-func TestStalledWatchersLeaveRoomForLiveOnes(t *testing.T) {
-	b, w := New(Options{LimitBytes: 1024 * mib}), NewWithT(t)
-	for range 2000 {
-		for call := begin(t, b.NewClient(nil), Watch); call.Queue(40<<10, false); {
-		}
-	}
-	w.Expect(b.Stats().UsedBytes[WatchEvents]).To(BeNumerically("<=", b.max[WatchEvents]))
-	live := begin(t, b.NewClient(nil), Watch)
-	w.Expect(live.HasRoom(mib)).To(BeFalse())
-	w.Expect(live.Queue(mib, true)).To(BeTrue())
-}
-
-func TestStalledWatchersAreResetOnlyForOneThatReads(t *testing.T) {
-	b, w := New(Options{LimitBytes: 1024 * mib}), NewWithT(t)
-	var stalled []*testCall
-	for range 30 {
-		call := begin(t, b.NewClient(nil), Watch)
-		call.Sending(mib, mib)
-		stalled = append(stalled, call)
-	}
-	reader := begin(t, b.NewClient(nil), Watch)
-	resetsWhile := func(each func()) (resets int32) {
-		for range 3 * shortSweeps {
-			each()
-			b.sweep(time.Now())
-		}
-		for _, call := range stalled {
-			resets += call.resets.Load()
-		}
-		return resets
-	}
-	w.Expect(resetsWhile(func() {
-		for _, call := range stalled {
-			for call.Queue(mib, true) {
-			}
-		}
-	})).To(BeZero(), "only they lack memory")
-	w.Expect(resetsWhile(func() { reader.HasRoom(30 * mib) })).To(BeNumerically("==", len(stalled)))
-}
-
-func TestRevisionOfAnySizeGetsThroughOneAtATime(t *testing.T) {
-	b, w := New(Options{LimitBytes: 128 * mib}), NewWithT(t)
-	first, second := begin(t, b.NewClient(nil), Watch), begin(t, b.NewClient(nil), Watch)
-	w.Expect(first.Queue(20*mib, false)).To(BeTrue())
-	w.Expect(second.Queue(20*mib, false)).To(BeFalse())
-	first.End()
-	w.Expect(second.Queue(20*mib, false)).To(BeTrue())
 }
 
 // Calls of all kinds are canceled and their connections closed at random. Large responses must never exceed their limit, every

@@ -45,20 +45,23 @@ type Hold struct {
 	// mu guards this group, which begins with what every call uses. Changing a charge requires Budget.mu as well. Until the hold is
 	// released:
 	//
-	//	max(built, reserved) + queued + unsent ≤ freeBytes + small.bytes + large.bytes
+	//	max(built, reserved) + queued + unsent - sendingShared ≤ freeBytes + small.bytes + large.bytes
 	mu                  sync.Mutex
 	kind                Kind
 	onCredit            bool // see credit.go
 	ended, released     bool
-	unsent              int64  // handed to the transport
+	unsent, sent        int64  // of what was handed to the transport
 	built, reserved     int64  // of the response in the making
-	queued              int64  // watch events
+	queued              int64  // watch events, without the shared ones
+	sendingShared       int64  // the sum over sending
 	small, large        charge // for responses
 	call, request, kept charge
 	buffered            charge
 	peakBytes           int64
 	waited              time.Duration
 	stall               stall
+	queuedShared        int64
+	sending             []sendingEvents // oldest first
 
 	resetter Resetter
 	index    int      // in Client.holds; Budget.mu guards it
@@ -122,99 +125,6 @@ func (h *Hold) Cost() (peakBytes int64, waited time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return max(h.peakBytes, kinds[h.kind].bytes), h.waited
-}
-
-// Receive admits a request of the given size, and calls read to read it. Errors: those of read and Admit.
-//
-// From a proxy, it reads first if there is memory for that. A proxy may stop forwarding all requests of a client while flow control holds
-// back one of them, and the admitted ones would then never arrive.
-func (h *Hold) Receive(ctx context.Context, sizeBytes int64, read func() error) error {
-	fitsWindow := sizeBytes < int64(h.client.b.WindowBytes())/2 // earlier messages may have used part of it
-	if fitsWindow || !h.client.proxy.Load() || !h.buffer(sizeBytes) {
-		if err := h.Admit(ctx, sizeBytes); err != nil {
-			return err
-		}
-		return read()
-	}
-	defer func() {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		h.change(&h.buffered, BufferedRequests, 0)
-	}()
-	if err := read(); err != nil {
-		return err
-	}
-	return h.Arrived(ctx, sizeBytes, 0)
-}
-
-// buffer charges a request that is not admitted yet, and reports whether that is granted.
-func (h *Hold) buffer(bytes int64) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	b := h.client.b
-	h.lockBudget()
-	defer b.mu.Unlock()
-	level := b.waitAt - max(b.max[LargeRequests]-b.used[LargeRequests], 0) // leaves the memory that drains the buffer
-	if h.released || b.total+bytes > level || !b.within(BufferedRequests, bytes, b.max[BufferedRequests], level) {
-		return false
-	}
-	h.set(&h.buffered, BufferedRequests, bytes)
-	return true
-}
-
-// Admit returns when a request of the given size may be read. It replaces the previous request of a stream. Errors: ErrBusy and the
-// context's.
-func (h *Hold) Admit(ctx context.Context, sizeBytes int64) error {
-	return h.Arrived(ctx, sizeBytes, min(sizeBytes, int64(h.client.b.WindowBytes())))
-}
-
-// Arriving charges more bytes of a request that is read before it is admitted. It never waits. Error: ErrBusy.
-func (h *Hold) Arriving(bytes int64) error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	b := h.client.b
-	h.lockBudget()
-	defer b.mu.Unlock()
-	alone := b.used[QueuedRequests] == h.request.bytes // --max-request-bytes bounds it
-	switch {
-	case h.released:
-		return errReleased
-	case !alone && h.request.bytes+bytes > kinds[h.kind].freeBytes && !b.allowsSmall(h.client, QueuedRequests, bytes):
-		return b.refuse()
-	}
-	h.set(&h.request, QueuedRequests, h.request.bytes+bytes)
-	return nil
-}
-
-// Covers reports whether the admitted request may turn out to have the given size without waiting, and then charges that.
-func (h *Hold) Covers(sizeBytes int64) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	b, bytes := h.client.b, sizeBytes*requestCopies
-	if bytes <= 2*h.request.bytes+kinds[h.kind].freeBytes {
-		return true
-	}
-	h.lockBudget()
-	defer b.unlock()
-	if h.released || b.requests.first() != nil || !b.allowsLarge(LargeRequests, bytes) {
-		return false
-	}
-	h.set(&h.request, LargeRequests, bytes)
-	return true
-}
-
-// Arrived is Admit for a request that takes arrivedBytes while it waits.
-func (h *Hold) Arrived(ctx context.Context, sizeBytes, arrivedBytes int64) error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.request.bytes > 0 {
-		h.change(&h.request, h.request.use, 0)
-	}
-	b, bytes := h.client.b, sizeBytes*requestCopies
-	if bytes <= kinds[h.kind].freeBytes || sizeBytes <= smallRequestBytes && h.takeSmall(&h.request, SmallRequests, bytes) {
-		return nil
-	}
-	return h.takeLarge(ctx, &h.request, &b.requests, LargeRequests, bytes, arrivedBytes)
 }
 
 // Park counts a call that may wait for other calls, such as a lock's waiter, among the connections. It then leaves the memory for
@@ -288,12 +198,16 @@ func (h *Hold) takeSmall(c *charge, u Use, bytes int64) bool {
 	return true
 }
 
-// takeLarge adds to a charge when q grants it. arrivedBytes is what the call holds while it waits.
-func (h *Hold) takeLarge(ctx context.Context, c *charge, q *queue, u Use, bytes, arrivedBytes int64) error {
+// takeLarge adds to a charge when q grants it. waiting, if not nil, returns what the call holds while it waits.
+func (h *Hold) takeLarge(ctx context.Context, c *charge, q *queue, u Use, bytes int64, waiting func() int64) error {
 	b := h.client.b
 	h.lockBudget()
 	defer b.unlock()
 	if q.first() != nil || !b.allowsNext(u, bytes) {
+		arrivedBytes := int64(0)
+		if waiting != nil {
+			arrivedBytes = waiting()
+		}
 		if err := h.wait(ctx, q, bytes, arrivedBytes); err != nil {
 			return err
 		}
@@ -353,6 +267,7 @@ func (h *Hold) release() {
 		h.client.freeCredits.Add(1)
 		return
 	}
+	h.releaseSent()
 	b := h.client.b
 	b.mu.Lock()
 	defer b.unlock()

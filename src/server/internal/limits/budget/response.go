@@ -73,26 +73,25 @@ func (h *Hold) MaxBytes() int64 {
 	return b.maxResponseBytes() / h.copies
 }
 
-// Fits refuses a response above MaxBytes with a *TooLargeError.
-func (h *Hold) Fits(bytes int64) error {
-	most := h.MaxBytes()
+// fits refuses a request or response that could not be held even if the member had nothing else to do.
+func (b *Budget) fits(format string, bytes, copies int64) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	most := b.maxResponseBytes() / copies
 	if bytes <= most {
 		return nil
 	}
-	b := h.client.b
-	b.mu.Lock()
-	defer b.mu.Unlock()
 	b.counts.TooLarge++
-	return &TooLargeError{Bytes: bytes, MaxBytes: most}
+	return &TooLargeError{format: format, bytes: bytes, maxBytes: most}
 }
 
-// Reserve discards the response in the making, and returns when one of the given size may be built. Errors: those of Fits, ErrBusy
-// and the context's.
+// Reserve discards the response in the making, and returns when one of the given size may be built. Errors: *TooLargeError,
+// ErrBusy and the context's.
 func (h *Hold) Reserve(ctx context.Context, bytes int64) error {
 	if h == nil {
 		return nil
 	}
-	if err := h.Fits(bytes); err != nil {
+	if err := h.client.b.fits(responseTooLarge, bytes, h.copies); err != nil {
 		return err
 	}
 	h.mu.Lock()
@@ -101,70 +100,12 @@ func (h *Hold) Reserve(ctx context.Context, bytes int64) error {
 	h.trim()
 	b, reserved := h.client.b, bytes*h.copies
 	if bytes > b.smallResponseBytes() || !h.takeSmall(&h.small, SmallRequests, reserved) {
-		if err := h.takeLarge(ctx, &h.large, &b.responses, LargeResponses, reserved, 0); err != nil {
+		if err := h.takeLarge(ctx, &h.large, &b.responses, LargeResponses, reserved, nil); err != nil {
 			return err
 		}
 	}
 	h.reserved = reserved
 	return nil
-}
-
-// HasRoom reports whether Queue would accept events of the given size for a watcher that is catching up.
-func (h *Hold) HasRoom(bytes int64) bool { return h.queue(bytes, false, false) }
-
-// Queue charges watch events until Dequeue, and reports whether they are granted. live means that the watcher is not catching up.
-func (h *Hold) Queue(bytes int64, live bool) bool { return h.queue(bytes, live, true) }
-
-func (h *Hold) queue(bytes int64, live, take bool) bool {
-	if h == nil {
-		return true
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	bytes *= h.copies
-	if lacking := h.lacking() + bytes; lacking > 0 {
-		b := h.client.b
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		if h.released || !h.allowsEvents(lacking, live) {
-			return false
-		}
-		if take {
-			h.set(&h.small, WatchEvents, h.small.bytes+lacking)
-		}
-	}
-	if take {
-		h.queued += bytes
-	}
-	return true
-}
-
-// allowsEvents requires Budget.mu.
-func (h *Hold) allowsEvents(bytes int64, live bool) bool {
-	b, keepsUp := h.client.b, h.queued+h.unsent == 0
-	if short := b.short; !keepsUp {
-		defer func() { b.short = short }() // it waits for its own client, so resetting others would not help it
-	}
-	most := b.max[WatchEvents]
-	switch {
-	case keepsUp && bytes > most/4: // a revision cannot be split, so one of any size must get through
-		return b.within(WatchEvents, 0, most/2, b.waitAt)
-	case keepsUp && live: // those that catch up or do not read cannot take the last quarter
-		return b.within(WatchEvents, bytes, most, b.refuseAt)
-	case h.client.used[WatchEvents]+bytes > most/2/int64(len(b.clients)):
-		return b.within(WatchEvents, bytes, most/2, b.waitAt)
-	}
-	return b.within(WatchEvents, bytes, most-most/4, b.refuseAt)
-}
-
-// Dequeue ends the charge of events. They stay covered until the next Sending or Sent.
-func (h *Hold) Dequeue(bytes int64) {
-	if h == nil {
-		return
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.queued -= bytes * h.copies
 }
 
 // Sending replaces the response in the making with the message that is handed to the transport, which reports it with Sent. The
@@ -176,6 +117,7 @@ func (h *Hold) Sending(bytes, pieceBytes int64) {
 		h.stall.restart(pieceBytes)
 	}
 	h.built, h.reserved, h.unsent = 0, 0, h.unsent+bytes*h.copies
+	h.measureSending()
 	switch lacking := h.lacking(); {
 	case lacking <= 0:
 		h.trim()
@@ -190,7 +132,8 @@ func (h *Hold) Sending(bytes, pieceBytes int64) {
 func (h *Hold) Sent(bytes int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.unsent -= bytes * h.copies
+	h.unsent, h.sent = h.unsent-bytes*h.copies, h.sent+bytes*h.copies
+	h.releaseSent()
 	if !h.onCredit {
 		h.stall.movedBytes += bytes
 	}
@@ -199,7 +142,8 @@ func (h *Hold) Sent(bytes int64) {
 
 // lacking returns by how much the responses exceed what is charged for them. It requires mu.
 func (h *Hold) lacking() int64 {
-	return max(h.built, h.reserved) + h.queued + h.unsent - kinds[h.kind].freeBytes - h.small.bytes - h.large.bytes
+	unsent := max(h.unsent-h.sendingShared, 0)
+	return max(h.built, h.reserved) + h.queued + unsent - kinds[h.kind].freeBytes - h.small.bytes - h.large.bytes
 }
 
 // trim returns the memory that the responses no longer need. It requires mu.

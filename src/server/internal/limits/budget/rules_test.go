@@ -81,9 +81,9 @@ func TestIdleConnectionsStarveNoUse(t *testing.T) {
 	c := b.NewClient(nil)
 	for _, bytes := range []int64{50 << 10, mib, 10 * mib} {
 		watch, call := begin(t, c, Watch), begin(t, c, Unary)
-		w.Expect(watch.Queue(bytes, false)).To(BeTrue())
+		w.Expect(watch.queue(bytes, false)).To(BeTrue())
 		w.Expect(call.Arriving(bytes)).To(Succeed())
-		w.Expect(call.Arrived(t.Context(), bytes, bytes)).To(Succeed())
+		w.Expect(call.Decode(t.Context(), bytes, 0, nil)).To(Succeed())
 		w.Expect(call.Reserve(t.Context(), bytes)).To(Succeed())
 		watch.End()
 		call.End()
@@ -154,7 +154,7 @@ func TestChangedLimitAppliesToWaiters(t *testing.T) {
 		synctest.Wait()
 		w.Expect(waiting).To(Receive(BeNil()))
 		b.SetLimit(512 * mib)
-		w.Expect(call.Fits(300 * mib)).NotTo(Succeed())
+		w.Expect(call.MaxBytes()).To(BeNumerically("<", 300*mib))
 	})
 }
 

@@ -93,3 +93,25 @@ func TestStalledSenderIsResetOnlyIfOthersNeedTheBuffer(t *testing.T) {
 		w.Expect(stalled.resets.Load()).To(BeEquivalentTo(1))
 	})
 }
+
+func TestRequestIsChargedForWhatItDecodesTo(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *WithT, b *Budget) {
+		decode := func(expansionBytes int64) (*testCall, chan error) {
+			call, result := begin(t, b.NewClient(nil), Unary), make(chan error, 1)
+			go func() { result <- call.Decode(t.Context(), mib, expansionBytes, func() int64 { return mib }) }()
+			synctest.Wait()
+			return call, result
+		}
+		first, result := decode(100 * mib)
+		w.Expect(result).To(Receive(BeNil()))
+		_, result = decode(100 * mib)
+		w.Expect(result).NotTo(Receive())
+		w.Expect(b.Stats().UsedBytes[QueuedRequests]).To(BeNumerically("~", mib, 64<<10))
+		first.End()
+		synctest.Wait()
+		w.Expect(result).To(Receive(BeNil()))
+
+		_, result = decode(120 * mib)
+		w.Expect(result).To(Receive(MatchError(ContainSubstring("the request exceeds the memory limit"))))
+	})
+}
