@@ -21,18 +21,28 @@ type Lessor struct {
 	rows    schema.Writer // writes rows to the batch that is being applied
 	clock   *Clock        // notified of every change
 
-	mu     sync.RWMutex // guards leases and the keys in them; held for lookups and copies only
-	leases map[ID]*entry
-	digest setsum.Sum // of leases
+	mu             sync.RWMutex // guards leases and the keys in them; held for lookups and copies only
+	leases         map[ID]*entry
+	digest         setsum.Sum // of leases
+	keyMemoryBytes int64      // the sum of entry.memoryBytes
 
 	sorting sync.Mutex // guards entry.sorted among readers; it is taken after mu
 }
 
 type entry struct {
 	Lease
-	keys   map[string]struct{} // nil until there is one: most leases have few keys or none
-	sorted *keySet             // the same keys; nil until EveryRange needs their order
+	keys     map[string]struct{} // nil until there is one: most leases have few keys or none
+	sorted   *keySet             // the same keys; nil until EveryRange needs their order
+	keyBytes int64               // the sum of their lengths
 }
+
+// Estimates of the memory of a lease with its countdown, and of a key besides its bytes.
+const (
+	leaseBytes       = 448
+	attachedKeyBytes = 56
+)
+
+func (e *entry) memoryBytes() int64 { return int64(len(e.keys))*attachedKeyBytes + e.keyBytes }
 
 // New returns a table without leases that persists into rows.
 func New(rows schema.Writer, o Options) *Lessor {
@@ -95,6 +105,7 @@ func (l *Lessor) Revoke(id ID) ([][]byte, error) {
 	}
 	delete(l.leases, id)
 	l.digest -= e.digest()
+	l.keyMemoryBytes -= e.memoryBytes()
 	schema.DeleteLease(l.rows, int64(id))
 	l.clock.Revoked(id)
 	l.clock.meter.Revoked.Inc()
@@ -124,8 +135,9 @@ func (l *Lessor) Attach(id int64, key []byte) {
 		if e.keys == nil {
 			e.keys = map[string]struct{}{}
 		}
-		key := string(key)
+		key, before := string(key), len(e.keys)
 		e.keys[key] = struct{}{}
+		l.countKey(e, len(e.keys)-before, len(key))
 		if e.sorted != nil {
 			*e.sorted = e.sorted.with(key)
 		}
@@ -137,11 +149,36 @@ func (l *Lessor) Detach(id int64, key []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if e := l.leases[ID(id)]; e != nil {
+		before := len(e.keys)
 		delete(e.keys, string(key))
+		l.countKey(e, len(e.keys)-before, len(key))
 		if e.sorted != nil {
 			*e.sorted = e.sorted.without(string(key))
 		}
 	}
+}
+
+// countKey records that e has one key more, one less, or the same. The caller holds mu.
+func (l *Lessor) countKey(e *entry, change, keyBytes int) {
+	e.keyBytes += int64(change * keyBytes)
+	l.keyMemoryBytes += int64(change * (attachedKeyBytes + keyBytes))
+}
+
+// Bytes estimates the memory of all leases with their keys.
+func (l *Lessor) Bytes() int64 {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return int64(len(l.leases))*leaseBytes + l.keyMemoryBytes
+}
+
+// KeySize returns the number of keys of a lease, and the sum of their lengths; 0 for an unknown one.
+func (l *Lessor) KeySize(id ID) (keys, bytes int64) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	if e := l.leases[id]; e != nil {
+		return int64(len(e.keys)), e.keyBytes
+	}
+	return 0, 0
 }
 
 // Exists tells whether there is such a lease.
@@ -169,16 +206,6 @@ func (l *Lessor) Keys(id ID) [][]byte {
 		return nil
 	}
 	return sortedKeys(e)
-}
-
-// KeyCount returns the number of keys of a lease; 0 for an unknown one.
-func (l *Lessor) KeyCount(id ID) int {
-	l.mu.RLock()
-	defer l.mu.RUnlock()
-	if e := l.leases[id]; e != nil {
-		return len(e.keys)
-	}
-	return 0
 }
 
 // EveryKey reports whether ok is true for every key of a lease. It returns true for an unknown lease. ok must not call the Lessor.

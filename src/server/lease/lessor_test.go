@@ -1,6 +1,7 @@
 package lease_test
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
@@ -286,8 +287,8 @@ func TestChecksOfAttachedKeysFindTheOneThatFails(t *testing.T) {
 	for n := range len(all) {
 		l := grant(t, all[:n]...)
 		for id, keys := range map[lease.ID][]string{1: all[:n], 404: nil} {
-			if got := l.KeyCount(id); got != len(keys) {
-				t.Errorf("lease %d with the keys %q: KeyCount = %d", id, keys, got)
+			if got, size := l.KeySize(id); int(got) != len(keys) || int(size) != len(bytes.Join(l.Keys(id), nil)) {
+				t.Errorf("lease %d with the keys %q: KeySize = %d, %d", id, keys, got, size)
 			}
 			for _, denied := range all {
 				want := !slices.Contains(keys, denied)

@@ -41,6 +41,7 @@ import (
 	"quoin.dev/server/internal/limits/memlimit"
 	"quoin.dev/server/internal/request/access"
 	"quoin.dev/server/internal/request/applier"
+	"quoin.dev/server/internal/request/footprint"
 	"quoin.dev/server/internal/request/leasekeeper"
 	"quoin.dev/server/internal/request/mixed"
 	"quoin.dev/server/internal/request/proposal"
@@ -121,7 +122,7 @@ type Member struct {
 	ready         chan struct{}
 	shares        memlimit.Shares
 	budget        *budget.Budget
-	residentBytes atomic.Int64 // the last result of resident
+	footprint     *footprint.Guard
 
 	// Storage.
 	dir    *datadir.Dir

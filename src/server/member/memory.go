@@ -7,12 +7,10 @@ import (
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/internal/limits/memlimit"
+	"quoin.dev/server/internal/request/footprint"
 	"quoin.dev/server/raftnode"
 	"quoin.dev/storage/backend"
 )
-
-// leaseBytes estimates the memory of one lease with its countdown and one attached key.
-const leaseBytes = 512
 
 func (m *Member) wireMemory(o Options) {
 	limit := memlimit.Limit{Bytes: cmp.Or(m.cfg.Limits.MemoryBudgetBytes, o.MemoryBytes, memlimit.AmpleBytes)}
@@ -23,6 +21,9 @@ func (m *Member) wireMemory(o Options) {
 	if !m.cfg.Features.Enabled(config.FeatureApplyBeforeSync) {
 		m.shares.StallBytes = 0
 	}
+	m.footprint = &footprint.Guard{Memory: o.Memory, TryView: func(f func(*apply.State)) {
+		m.store.TryView(func(s *apply.State, _ *backend.Backend) { f(s) })
+	}}
 	m.budget = budget.New(budget.Options{
 		LimitBytes: limit.Bytes, Gauge: o.Memory, Resident: m.resident, Logger: m.logger,
 	})
@@ -39,14 +40,10 @@ func (m *Member) raftLimits() raftnode.Limits {
 // Budget returns the part of the memory budget that clients draw from.
 func (m *Member) Budget() *budget.Budget { return m.budget }
 
-// resident returns the memory that grows with the data, or while the disk stalls. While a snapshot replaces the state, it returns the
-// previous value.
+// resident returns the memory that grows with the data, or while the disk stalls.
 func (m *Member) resident() int64 {
 	stalled := m.snapshots.ExcessBytes() + 2*m.unflushedExcessBytes() // bbolt needs as much again
-	m.store.TryView(func(s *apply.State, _ *backend.Backend) {
-		m.residentBytes.Store(s.KV.IndexBytes() + int64(s.Leases.Len())*leaseBytes + stalled)
-	})
-	return m.residentBytes.Load()
+	return m.footprint.DataBytes() + stalled
 }
 
 // unflushedExcessBytes returns by how much the write buffer has outgrown its usual share.

@@ -156,7 +156,8 @@ func (r *revoker) step(now time.Time) (next time.Time) {
 
 func (r *revoker) keyCount(id lease.ID) (n int) {
 	_ = r.k.Store.View(func(s *apply.State) error { // a stopped member has none
-		n = s.Leases.KeyCount(id)
+		keys, _ := s.Leases.KeySize(id)
+		n = int(keys)
 		return nil
 	})
 	return n

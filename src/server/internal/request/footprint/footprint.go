@@ -1,0 +1,165 @@
+// Package footprint refuses the writes that would make the kernel kill a member.
+//
+// The budget of the clients cannot prevent that. The key index and the leases stay in memory, and a revision is applied as a whole, so a
+// delete takes memory for all of its keys at once. Such a write is in the log, and would kill every member, again at each restart.
+// Members are assumed to have the same limit, so the one that proposes a write decides for all.
+package footprint
+
+import (
+	"context"
+	"math"
+	"sync/atomic"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/server/apply"
+	"quoin.dev/server/internal/disk/quota"
+	"quoin.dev/server/internal/limits/memlimit"
+	"quoin.dev/server/lease"
+	"quoin.dev/storage/mvcc"
+)
+
+const (
+	// dataPercent of the memory is as far as the key index and the leases may grow, and deletePercent how far a delete may take them.
+	dataPercent, deletePercent = 65, 80
+	// deletedKeyBytes is what deleting a key takes until it is flushed, besides two copies of the key.
+	deletedKeyBytes = 250
+	// growthFactor times the cost of a write in the database is more than it adds to the data and to a later delete.
+	growthFactor = 8
+)
+
+var (
+	errFull = status.Error(codes.ResourceExhausted, "etcdserver: the keys and leases fill the memory of this member; "+
+		"delete keys and compact, revoke leases, or give the member more memory")
+	errLargeDelete = status.Error(codes.ResourceExhausted, "etcdserver: deleting so many keys at once exceeds the memory limit; "+
+		"delete smaller ranges, or give the member more memory")
+	errLargeLease = status.Error(codes.ResourceExhausted, "etcdserver: the lease has as many keys as this member can delete at once; "+
+		"use another lease, or give the member more memory")
+)
+
+// Guard admits the writes of one member.
+type Guard struct {
+	// Memory has the limit. nil means that there is none.
+	Memory *memlimit.Gauge
+	// TryView calls its argument with the state, unless a snapshot is replacing that.
+	TryView func(func(*apply.State))
+
+	dataBytes atomic.Int64
+	// spareBytes is how much could be added before any write might be refused. Each write lowers it until the next measurement.
+	spareBytes atomic.Int64
+}
+
+// DataBytes returns the memory of the key index and the leases. Call it about once a second, so that the guard learns of the writes
+// through other members.
+func (g *Guard) DataBytes() int64 {
+	g.TryView(func(s *apply.State) { g.measure(s) })
+	return g.dataBytes.Load()
+}
+
+// Admit returns a gRPC status if r must not be proposed. It reveals how many keys a range or a lease has.
+func (g *Guard) Admit(ctx context.Context, r *pb.InternalRaftRequest) (err error) {
+	cost := int64(apply.Cost(r))
+	if g.spareBytes.Add(-cost*growthFactor) > 0 {
+		return nil
+	}
+	g.TryView(func(s *apply.State) {
+		mayGrow, freeBytes := g.measure(s)
+		// The index keeps the keys that the compacted revision has deleted, so only a write lets the next compaction free them.
+		unblocksCompaction := quota.IsCompactionClaim(r) || r.Put != nil && s.KV.CompactRevision() == s.KV.Revision()
+		if cost > 0 && !mayGrow && !unblocksCompaction {
+			err = errFull
+			return
+		}
+		_, err = check{ctx, s, freeBytes}.request(r)
+	})
+	return err
+}
+
+// measure returns whether the data may grow, and the memory that a delete may take.
+func (g *Guard) measure(s *apply.State) (mayGrow bool, freeBytes int64) {
+	indexBytes, percent := s.KV.IndexBytes(), g.killedAtBytes()/100
+	dataBytes := indexBytes + s.Leases.Bytes()
+	growBytes := percent*dataPercent - dataBytes
+	freeBytes = max(percent*deletePercent-dataBytes, percent) // a member with too much data must be able to lose some
+	deleteAllBytes := deleteBytes(int64(s.KV.Keys()), indexBytes)
+	g.dataBytes.Store(dataBytes)
+	g.spareBytes.Store(min(growBytes, freeBytes-deleteAllBytes))
+	return growBytes > 0, freeBytes
+}
+
+// killedAtBytes returns the limit that the kernel enforces. A budget that is only a setting refuses no data.
+func (g *Guard) killedAtBytes() int64 {
+	var l memlimit.Limit
+	if g.Memory != nil {
+		l = g.Memory.Limit()
+	}
+	switch {
+	case l.Source == memlimit.Cgroup, l.Source == memlimit.Machine:
+		return l.Bytes
+	case l.CgroupBytes > 0:
+		return l.CgroupBytes
+	}
+	return math.MaxInt64
+}
+
+func deleteBytes(keys, keyBytes int64) int64 { return keys*deletedKeyBytes + 2*keyBytes }
+
+// check finds the deletes that do not fit, including those that the expiry of a lease will cause. Its methods return what is left of
+// freeBytes afterwards.
+type check struct {
+	ctx       context.Context
+	state     *apply.State
+	freeBytes int64
+}
+
+func (c check) request(r *pb.InternalRaftRequest) (leftBytes int64, err error) {
+	switch {
+	case r.Put != nil:
+		return c.put(r.Put)
+	case r.DeleteRange != nil:
+		return c.delete(r.DeleteRange)
+	case r.Txn != nil:
+		return c.txn(r.Txn)
+	}
+	return c.freeBytes, nil
+}
+
+// txn checks both branches, since the comparisons may have another result when it is applied.
+func (c check) txn(r *pb.TxnRequest) (leftBytes int64, err error) {
+	leftBytes = c.freeBytes
+	for _, ops := range [][]*pb.RequestOp{r.Success, r.Failure} {
+		branch := c
+		for _, op := range ops {
+			request := pb.InternalRaftRequest{Put: op.GetRequestPut(), DeleteRange: op.GetRequestDeleteRange(), Txn: op.GetRequestTxn()}
+			if branch.freeBytes, err = branch.request(&request); err != nil {
+				return 0, err
+			}
+		}
+		leftBytes = min(leftBytes, branch.freeBytes)
+	}
+	return leftBytes, nil
+}
+
+func (c check) put(r *pb.PutRequest) (leftBytes int64, err error) {
+	if r.Lease != 0 && deleteBytes(c.state.Leases.KeySize(lease.ID(r.Lease))) > c.freeBytes {
+		return 0, errLargeLease
+	}
+	return c.freeBytes, nil
+}
+
+func (c check) delete(r *pb.DeleteRangeRequest) (leftBytes int64, err error) {
+	if len(r.RangeEnd) == 0 {
+		return c.freeBytes, nil
+	}
+	found, err := c.state.KV.Measure(c.ctx, r.Key, r.RangeEnd, mvcc.RangeOptions{KeysOnly: true, Limit: c.freeBytes/deletedKeyBytes + 2})
+	if err != nil {
+		return 0, err
+	}
+	if leftBytes = c.freeBytes - deleteBytes(found.Kvs, found.Bytes); leftBytes < 0 && found.Kvs > 1 {
+		return 0, errLargeDelete
+	}
+	return max(leftBytes, 0), nil
+}

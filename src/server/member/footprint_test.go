@@ -1,0 +1,105 @@
+package member
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	. "github.com/onsi/gomega"
+
+	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/server/auth"
+	"quoin.dev/server/internal/limits/memlimit"
+)
+
+const longKeyBytes = 1 << 20
+
+func longKey(i int) []byte { return fmt.Appendf(nil, "k%03d%s", i, strings.Repeat("k", longKeyBytes)) }
+
+// putLongKeys returns how many of n keys a member accepts, and the error of the next.
+func putLongKeys(t *testing.T, m *Member, n int) (accepted int, err error) {
+	for i := range n {
+		put := &pb.PutRequest{Key: longKey(i)}
+		if _, err := m.ProposeFor(t.Context(), auth.Identity{}, &pb.InternalRaftRequest{Put: put}); err != nil {
+			return i, err
+		}
+	}
+	return n, nil
+}
+
+func startWithMemory(t *testing.T, source memlimit.Source) *Member {
+	m := startWith(t, Options{Config: singleConfig(t), Memory: memlimit.NewGauge(memlimit.Limit{Bytes: memlimit.MinBytes, Source: source})})
+	NewWithT(t).Eventually(m.Ready(), soon).Should(BeClosed())
+	return m
+}
+
+func TestKeysAreRefusedBeforeTheyFillTheMemory(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w, m := NewWithT(t), startWithMemory(t, memlimit.Cgroup)
+		propose := func(r *pb.InternalRaftRequest) error {
+			_, err := m.ProposeFor(t.Context(), auth.Identity{}, r)
+			return err
+		}
+		accepted, err := putLongKeys(t, m, memlimit.MinBytes/longKeyBytes)
+		w.Expect(err).To(MatchError(ContainSubstring("the keys and leases fill the memory")))
+		w.Expect(accepted * longKeyBytes).To(BeNumerically("~", memlimit.MinBytes*6/10, memlimit.MinBytes/10))
+		grant := &pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 1, TTL: 60}}
+		w.Expect(propose(grant)).To(MatchError(err))
+
+		claimKey := []byte("compact_rev_key")
+		w.Expect(propose(&pb.InternalRaftRequest{Txn: &pb.TxnRequest{
+			Compare: []*pb.Compare{{Key: claimKey}},
+			Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: claimKey}}}},
+		}})).To(Succeed(), "Kubernetes must be able to compact")
+
+		for i := range accepted {
+			w.Expect(propose(&pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{Key: longKey(i)}})).To(Succeed())
+		}
+		compact := func() {
+			revision, err := m.Revision()
+			w.Expect(err).To(Succeed())
+			w.Expect(propose(&pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: revision}})).To(Succeed())
+		}
+		compact()
+		put := &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("a")}}
+		w.Expect(propose(put)).To(Succeed(), "deleted keys stay until a later revision is compacted")
+		compact()
+		w.Eventually(propose, soon).WithArguments(grant).Should(Succeed())
+	})
+}
+
+func TestBudgetThatIsOnlyASettingRefusesNoKeys(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		_, err := putLongKeys(t, startWithMemory(t, memlimit.Flag), memlimit.MinBytes/longKeyBytes)
+		NewWithT(t).Expect(err).To(Succeed())
+	})
+}
+
+func TestDeletesAndLeasesAreRefusedIfTheirKeysCannotBeDeletedAtOnce(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w, m := NewWithT(t), startWithMemory(t, memlimit.Cgroup)
+		propose := func(r *pb.InternalRaftRequest) error {
+			_, err := m.ProposeFor(t.Context(), auth.Identity{}, r)
+			return err
+		}
+		w.Expect(propose(&pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 1, TTL: 600}})).To(Succeed())
+		put := func(i int, lease int64) error {
+			return propose(&pb.InternalRaftRequest{Put: &pb.PutRequest{Key: longKey(i), Lease: lease}})
+		}
+		leased := 0
+		for put(leased, 1) == nil {
+			leased++
+		}
+		w.Expect(leased * longKeyBytes).To(BeNumerically("~", memlimit.MinBytes/5, memlimit.MinBytes/20))
+		w.Expect(put(leased, 1)).To(MatchError(ContainSubstring("use another lease")))
+		w.Expect(put(leased, 0)).To(Succeed())
+
+		all := &pb.DeleteRangeRequest{Key: []byte("k"), RangeEnd: []byte("l")}
+		inTxn := &pb.TxnRequest{Failure: []*pb.RequestOp{{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: all}}}}
+		w.Expect(propose(&pb.InternalRaftRequest{DeleteRange: all})).To(MatchError(ContainSubstring("delete smaller ranges")))
+		w.Expect(propose(&pb.InternalRaftRequest{Txn: inTxn})).To(MatchError(ContainSubstring("delete smaller ranges")))
+		w.Expect(propose(&pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{Key: all.Key, RangeEnd: longKey(leased / 2)}})).To(Succeed())
+		w.Expect(propose(&pb.InternalRaftRequest{DeleteRange: all})).To(Succeed())
+	})
+}
