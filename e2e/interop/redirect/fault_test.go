@@ -172,9 +172,8 @@ func TestProbesAgreeOnARepairingMember(t *testing.T) {
 			return status == http.StatusServiceUnavailable && strings.Contains(body, reason)
 		})
 	}
-	r, err := healthpb.NewHealthClient(bad.Conn(t)).Check(ctx, &healthpb.HealthCheckRequest{})
-	if r.GetStatus() != healthpb.HealthCheckResponse_NOT_SERVING {
-		t.Errorf("the gRPC health service returned %v, %v", r, err)
+	if r, err := healthpb.NewHealthClient(bad.Conn(t)).Check(within(t, time.Second), &healthpb.HealthCheckRequest{}); err == nil {
+		t.Errorf("the gRPC health service returned %v, want no connection", r)
 	}
 	if n := metric(t, `quoin_unready{reason="repairing"}`, bad); n != 1 {
 		t.Errorf("quoin_unready is %v", n)

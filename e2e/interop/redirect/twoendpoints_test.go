@@ -56,7 +56,7 @@ func TestTwoEndpointsAndAPassword(t *testing.T) {
 	}
 }
 
-// A client with a fixed token never logs in, so it may have nowhere else to go. It must not spend its attempts on new connections.
+// A client with nowhere else to go must not spend its attempts on a member that starts.
 func TestOneEndpointAndAFixedToken(t *testing.T) {
 	t.Parallel()
 	if !all {
@@ -76,7 +76,7 @@ func TestOneEndpointAndAFixedToken(t *testing.T) {
 	}
 }
 
-// TestCatchingUpMemberServesOnlyOperators checks both sides of the rule that etcd's client gets no connection during a snapshot transfer.
+// TestCatchingUpMemberServesOnlyOperators checks that etcd's client gets no connection before the member has joined, and quoinctl does.
 func TestCatchingUpMemberServesOnlyOperators(t *testing.T) {
 	t.Parallel()
 	c := start(t, options{flags: shortLog})
@@ -112,7 +112,12 @@ func TestCatchingUpMemberServesOnlyOperators(t *testing.T) {
 	}
 
 	c.isolate(bad)
-	must(t, errOf(alone.Get(within(t, time.Minute), "k", clientv3.WithSerializable())))
+	if r, err := alone.Get(within(t, 8*time.Second), "k", clientv3.WithSerializable()); err == nil {
+		t.Errorf("etcd's client has reached a member that has not joined: %v", r)
+	}
+	if out := lab.Run(t, "quoinctl", "", "get", "k", "--consistency=s", "--endpoints="+bad.ClientURL); out.Exit != 0 {
+		t.Errorf("quoinctl get: %+v", out)
+	}
 }
 
 var shortLog = []string{"--snapshot-count=50", "--snapshot-catchup-entries=10"}

@@ -45,6 +45,7 @@ func (t *trial) once(ctx context.Context, m *launch.Member, steps ...step) error
 	var dialed atomic.Bool
 	conn, err := grpc.NewClient("passthrough:///"+m.Endpoint(), grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponseBytes)),
+		grpc.WithInitialWindowSize(4<<20), // like quoin's client, which a starting member does not hold
 		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
 			if dialed.Swap(true) {
 				return nil, errors.New("the connection was closed")

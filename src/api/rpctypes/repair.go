@@ -11,5 +11,5 @@ const WaitingText = "etcdserver: this member is waiting to start"
 // clients of earlier releases know that the request was not executed.
 const OutvotedText = WaitingText + ": a majority has outvoted its data, which it is replacing"
 
-// UserAgent begins the user agent of quoin's Go client.
+// UserAgent begins the user agent of quoin's Go client, which also offers it as an application protocol in TLS handshakes.
 const UserAgent = "quoin-client"

@@ -61,7 +61,6 @@ func (s *Server) openClients() (err error) {
 		SlowAfter:            s.cfg.WarningUnaryRequestDuration,
 		Logger:               s.logger,
 		Audit:                s.audits,
-		Dismissed:            s.dismissals.record,
 		Additional:           s.grpcOptions,
 		Register:             s.services,
 	}
@@ -90,10 +89,10 @@ func (s *Server) openClients() (err error) {
 		return fmt.Errorf("embed: %w", err)
 	}
 	s.closeStandIn()
+	s.opened.Store(true)
 	s.serve(s.memory, s.grpc.Serve)
 	apart := len(s.clients.http) > 0
-	hold := startHolder{s.cfg, &s.dismissals, s.memberStartsUnaided}
-	s.servePorts(s.clients.grpc, s.cfg.ListenClientURLs, oneport.Options{NoHTTP: apart, Hold: hold}, orGRPC(s.grpc, handler))
+	s.servePorts(s.clients.grpc, s.cfg.ListenClientURLs, oneport.Options{NoHTTP: apart, Hold: s.holdsClients}, orGRPC(s.grpc, handler))
 	s.servePorts(s.clients.http, s.cfg.ListenClientHTTPURLs, oneport.Options{NoGRPC: true}, handler)
 	s.servePorts(s.clients.metrics, s.cfg.ListenMetricsURLs, oneport.Options{NoGRPC: true}, s.refuseForeignPages(s.metricsHandler()))
 	s.logger.Info("now serving peer/client/metrics")
@@ -108,6 +107,10 @@ func (s *Server) openClients() (err error) {
 	})
 	return nil
 }
+
+// holdsClients reports whether gRPC clients other than quoin's wait for their handshake, as they do until an etcd member has joined.
+// Such a client uses another endpoint meanwhile, or waits if it has none.
+func (s *Server) holdsClients() bool { return !s.opened.Load() || !s.Member.TakesClients() }
 
 // minPingInterval returns rpc.Options.KeepAliveMinTime. etcd does not limit pings on a TLS port that also serves HTTP. Here all ports
 // share one gRPC server, so one such port lifts the limit for all.

@@ -69,7 +69,7 @@ type Server struct {
 	peerPort    member.PeerPort
 	auto        *autocluster.Agent // nil unless --initial-cluster-state is auto
 	authPending atomic.Bool        // see awaitAuth
-	dismissals  dismissals
+	opened      atomic.Bool        // Member serves the client ports
 
 	loops    sync.WaitGroup
 	failed   chan error
@@ -234,7 +234,7 @@ func (s *Server) start(o Options) error {
 func (s *Server) Failed() <-chan error { return s.failed }
 
 // Serving is closed once the member serves clients. That happens when it has joined its cluster, or after 5 s, when it starts
-// serving the requests that need no quorum. If it has a leader by then, gRPC clients other than quoin's still wait until it has caught up.
+// serving the requests that need no quorum. gRPC clients other than quoin's still wait until it has joined.
 func (s *Server) Serving() <-chan struct{} { return s.serving }
 
 // Removed is closed when the member has been removed from its cluster. The caller must then stop it. Its data cannot be reused.

@@ -92,13 +92,15 @@ func (s *Server) listenAll() (err error) {
 	peers.gate.Tracker = s.certs.PeerFiles()
 	metrics := clients
 	metrics.limiter = s.limits.metric
+	grpcClients := clients
+	grpcClients.gate.Hold = s.holdsClients
 	for _, group := range []struct {
 		urls []url.URL
 		how  listenOptions
 		to   *[]net.Listener
 	}{
 		{s.cfg.ListenPeerURLs, peers, &s.peers},
-		{s.cfg.ListenClientURLs, clients, &s.clients.grpc},
+		{s.cfg.ListenClientURLs, grpcClients, &s.clients.grpc},
 		{s.cfg.ListenClientHTTPURLs, clients, &s.clients.http},
 		{s.cfg.ListenMetricsURLs, metrics, &s.clients.metrics},
 	} {

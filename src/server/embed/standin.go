@@ -159,7 +159,6 @@ func (s *Server) openStandIn() error {
 	}
 	in.grpc = rpc.NewRepairingServer(reason, rpc.Options{
 		KeepAliveMinTime: s.minPingInterval(), Meter: s.calls, NoRedirects: !s.cfg.Features.Enabled(config.FeatureRedirectClients),
-		Dismissed: s.dismissals.record,
 	})
 	serve := func(listeners []net.Listener, speak oneport.Options, handler http.Handler) {
 		server := s.newHTTPServer(&in.web, handler)
@@ -170,8 +169,7 @@ func (s *Server) openStandIn() error {
 	in.serveClients = sync.OnceFunc(func() {
 		p := s.repairs.Status().Current
 		afterRepair.Store(p != nil && p.Kind != damage.Outvoted)
-		hold := startHolder{s.cfg, &s.dismissals, s.standInEndsUnaided}
-		serve(s.clients.grpc, oneport.Options{NoHTTP: len(s.clients.http) > 0, Hold: hold}, orGRPC(in.grpc, guarded))
+		serve(s.clients.grpc, oneport.Options{NoHTTP: len(s.clients.http) > 0, Hold: s.holdsClients}, orGRPC(in.grpc, guarded))
 		serve(s.clients.http, oneport.Options{NoGRPC: true}, guarded)
 	})
 	serve(s.clients.metrics, oneport.Options{NoGRPC: true}, s.refuseForeignPages(mux))

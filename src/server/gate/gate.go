@@ -52,6 +52,8 @@ type Options struct {
 	Tracker Tracker
 	// Plain accepts plaintext connections in addition to TLS ones.
 	Plain bool
+	// Hold, if set, delays the TLS handshake of clients that offer only HTTP/2, except quoin's, while it returns true.
+	Hold func() bool
 	// Timeout bounds the wait for the handshake or the first byte; 0 = 10 s.
 	Timeout time.Duration
 	// MaxWaiting limits the number of pending connections; 0 = 1024.
@@ -199,6 +201,14 @@ func (g *Gate) admit(conn net.Conn) (net.Conn, error) {
 		if g.o.TLS == nil || first[0] != recordHandshake {
 			return conn, raw.SetDeadline(time.Time{})
 		}
+	}
+	if g.o.Hold != nil && g.o.Hold() {
+		var err error
+		if conn, err = g.holdTLS(conn); err != nil {
+			return nil, err
+		}
+		deadline = time.Now().Add(g.o.Timeout)
+		_ = raw.SetDeadline(deadline) // the handshake reports a closed connection
 	}
 	secure := tls.Server(conn, g.o.TLS)
 	// Let the connection's deadline expire first, because its error includes the remote address.

@@ -6,7 +6,6 @@ import (
 
 	"quoin.dev/server/internal/base/sleep"
 	"quoin.dev/server/internal/cluster/readiness"
-	"quoin.dev/server/internal/safety/health"
 )
 
 // readinessPoll is the time between two probes of the peers.
@@ -61,15 +60,8 @@ func (m *Member) Starting() <-chan struct{} {
 
 func (m *Member) joined() bool { return m.Starting() == nil && !m.CatchingUp() }
 
-// StartsUnaided reports whether the member has not started, and will without help: it has had a leader within a time, and is in no condition
-// that takes an operator or other members to end.
-func (m *Member) StartsUnaided(within time.Duration) bool {
-	if m.joined() || m.health.Other(health.DiskStalled, health.DiskHung, health.Rejoining) {
-		return false
-	}
-	since, _ := m.Leaderless()
-	return since.IsZero() || time.Since(since) < within
-}
+// TakesClients reports whether the member has joined its cluster, and is known to hold that cluster's data.
+func (m *Member) TakesClients() bool { return m.joined() && m.NotFounded() == nil }
 
 // QuorumConnected reports whether this member and its connected peers include a majority of the voters.
 func (m *Member) QuorumConnected() bool { return m.topology.QuorumConnected(time.Now()) }

@@ -33,8 +33,8 @@ type Options struct {
 	Logger *zap.Logger
 	// NoGRPC and NoHTTP each disable one protocol. Clients that use it are disconnected.
 	NoGRPC, NoHTTP bool
-	// Hold, if set, delays the handshake of gRPC clients, except quoin's.
-	Hold Holder
+	// Hold, if set, delays the handshake of gRPC clients, except quoin's, while it returns true.
+	Hold func() bool
 	// MaxUndecided limits the connections whose protocol is not yet known; 0 = 1024.
 	MaxUndecided int
 
@@ -105,9 +105,10 @@ func (p *Port) dispatch(conn net.Conn, leave func()) {
 	}
 	peeked := &peekedConn{Conn: conn, first: first}
 	isHTTP2 := string(first) == http2Preface
-	if isHTTP2 && p.options.Hold != nil && p.options.Hold.Holds(0) {
+	if isHTTP2 && p.options.Hold != nil && p.options.Hold() {
 		leave() // all clients of the member may wait, and must not evict each other
-		if !p.hold(peeked) {
+		var err error
+		if peeked.first, err = gate.Hold(conn, first, p.holds); err != nil {
 			_ = conn.Close()
 			return
 		}

@@ -3,9 +3,6 @@ package rpc
 import (
 	"context"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 
@@ -62,16 +59,11 @@ func (s *authServer) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest) (*
 
 // Authenticate checks a password and returns a token.
 func (s *authServer) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
-	starting := s.m.Starting() != nil
 	token, err := s.m.Authenticate(ctx, r.Name, r.Password)
 	// etcd's client logs in before it reopens a watch, also if that is not needed, and closes the watch after a timeout.
-	if err != nil && clientOf(ctx) == redirect.EtcdClient {
-		switch wire := toWire(err); {
-		case starting && status.Code(wire) == codes.Unavailable: // with etcd, it would still wait for its connection
-			return nil, errNotSent
-		case wire == rpctypes.ErrGRPCTimeout && s.m.Redirects().Enabled() && !s.m.Auth().Enabled(): // its watch may have been moved
-			err = auth.ErrAuthNotEnabled
-		}
+	timedOut := err != nil && toWire(err) == rpctypes.ErrGRPCTimeout
+	if timedOut && clientOf(ctx) == redirect.EtcdClient && s.m.Redirects().Enabled() && !s.m.Auth().Enabled() {
+		err = auth.ErrAuthNotEnabled // its watch may have been moved
 	}
 	header, err := s.header(err)
 	return reply(&pb.AuthenticateResponse{Header: header, Token: token}, err)

@@ -61,7 +61,6 @@ func TestLoginWithoutAQuorumKeepsTheWatchesOfEtcdClients(t *testing.T) {
 		start func(*testing.T) *member.Member
 		want  error
 	}{
-		"starting":          {func(t *testing.T) *member.Member { return startMember(t, withAbsentPeer) }, errNotSent},
 		"with redirects":    {alone(nil), rpctypes.ErrGRPCAuthNotEnabled},
 		"without redirects": {alone(noRedirects), rpctypes.ErrGRPCTimeout},
 	} {

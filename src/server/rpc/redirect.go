@@ -1,15 +1,12 @@
 package rpc
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 
 	"quoin.dev/server/internal/base/sleep"
@@ -19,12 +16,6 @@ import (
 // errNotSent redirects a call: the client repeats it on another member, even if it is a write. So it must never be the result of a
 // write that has reached its handler. internal/request/redirect/README.md has the design.
 var errNotSent = status.Error(codes.Unavailable, rpctypes.RedirectText)
-
-// errUseRange redirects a RangeStream, which etcd's client never retries. Kubernetes repeats the list with Range after this code.
-var errUseRange = status.Error(codes.Unimplemented, "RangeStream is unavailable while this member cannot serve; use Range")
-
-// errStarting is why a starting member turns a stream away.
-var errStarting = errors.New(rpctypes.WaitingText + ": it is catching up with its cluster")
 
 const (
 	// streamBackoff delays the redirect of a stream, because some clients open the next one without a backoff of their own.
@@ -36,11 +27,10 @@ const (
 // redirector carries out what redirect.Decide says about a call.
 type redirector struct {
 	member      memberState
-	monitor     verdicts // nil if redirects are disabled, or the member does not run yet
+	monitor     verdicts // nil if redirects are disabled
 	noRedirects bool
 	meter       *Meter
 	tracker     redirect.Tracker
-	dismisser   dismisser
 }
 
 // memberState is implemented by member.Member.
@@ -122,20 +112,16 @@ func (r *redirector) admit(ctx context.Context, method string, request any) (sta
 		case redirect.RefuseNoLeader:
 			return stayed, rpctypes.ErrGRPCNoLeader
 		case redirect.RefuseClosed:
-			return stayed, status.Error(codes.Unavailable, cmp.Or(o.closed, errStarting).Error())
+			return stayed, status.Error(codes.Unavailable, o.closed.Error())
 		case redirect.Wait:
-			if err := o.await(waiting); err != nil && method == pb.KV_RangeStream_FullMethodName && ctx.Err() == nil {
-				return stayed, errUseRange
+			if err := o.await(waiting); err != nil && described.Kind == redirect.Stream && ctx.Err() == nil {
+				return stayed, errNotSent // the client would close its watches after a timeout
 			} else if err != nil {
 				return stayed, toWire(err) // etcd's client retries after DeadlineExceeded, until its own deadline
 			}
 		case redirect.Redirect:
 			if d.Backoff || described.Client != redirect.EtcdClient {
 				return stayed, r.count(d.Reason)
-			}
-			if described.Kind == redirect.Stream && (o.Starting || o.Closed) && r.dismisser.dismiss(ctx) {
-				_ = sleep.For(ctx, streamBackoff)
-				return nil, r.count(d.Reason)
 			}
 			if stayed, err = r.send(ctx, method, request, d.Reason); err != nil {
 				return nil, err
@@ -153,10 +139,6 @@ func (r *redirector) ended(stayed *redirect.Call) {
 
 // send returns the error that redirects a call of etcd's client, or the call if it stays.
 func (r *redirector) send(ctx context.Context, method string, request any, reason redirect.Reason) (stayed *redirect.Call, err error) {
-	if method == pb.KV_RangeStream_FullMethodName {
-		r.meter.redirected[reason].Inc()
-		return nil, errUseRange
-	}
 	call := identify(ctx, method, request)
 	switch stays, wait := r.tracker.Attempt(time.Now(), call); {
 	case stays:

@@ -240,21 +240,6 @@ func TestWhichStreamsMove(t *testing.T) {
 	}
 }
 
-func TestStreamedListIsRedirectedToRange(t *testing.T) {
-	w, v := NewWithT(t), newFakeVerdicts()
-	g, _ := newRedirector(v)
-	list := func(ctx context.Context, r *pb.RangeRequest) error {
-		_, err := g.admit(ctx, pb.KV_RangeStream_FullMethodName, r)
-		return err
-	}
-	w.Expect(list(fromEtcdClient(t.Context()), new(pb.RangeRequest))).To(Succeed())
-	v.failed.Store(true)
-	w.Expect(list(fromEtcdClient(t.Context()), new(pb.RangeRequest))).To(MatchError(errUseRange))
-	w.Expect(list(fromEtcdClient(t.Context()), &pb.RangeRequest{Serializable: true})).To(Succeed())
-	w.Expect(list(fromEtcdClient(t.Context(), rpctypes.MetadataRedirectKey, "true"), new(pb.RangeRequest))).To(Succeed())
-	w.Expect(list(t.Context(), new(pb.RangeRequest))).To(Succeed())
-}
-
 // A member that joins learns only during its start that it is a learner.
 func TestWaitingCallIsDecidedAgain(t *testing.T) {
 	for _, want := range []error{nil, rpctypes.ErrGRPCNotSupportedForLearner, rpctypes.ErrGRPCNoLeader} {
@@ -309,24 +294,6 @@ func TestRequestsWaitForTheNextLeader(t *testing.T) {
 		w.Expect(time.Since(lost)).To(Equal(time.Second), "the time counts from the loss, not from the request")
 	})
 }
-
-func TestStreamedListFallsBackToRangeIfTheStartTakesLong(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := NewWithT(t)
-		g, m := newRedirector(nil)
-		m.started = make(chan struct{})
-		s := listStream{receivedStream{bareStream{ctx: fromEtcdClient(t.Context())}}, g}
-		w.Expect(s.RecvMsg(&pb.RangeRequest{Serializable: true})).To(Succeed())
-		w.Expect(s.RecvMsg(new(pb.RangeRequest))).To(MatchError(errUseRange))
-		time.AfterFunc(time.Second, func() { close(m.started) })
-		w.Expect(s.RecvMsg(new(pb.RangeRequest))).To(Succeed())
-	})
-}
-
-// receivedStream has delivered its request.
-type receivedStream struct{ bareStream }
-
-func (receivedStream) RecvMsg(any) error { return nil }
 
 // over returns the context of a call on a new connection, which is that of a Go client if direct, and else that of a proxy.
 func over(ctx context.Context, direct bool) (context.Context, *clientConn) {
@@ -391,20 +358,4 @@ func TestOnlyARedirectedWatchAsksItsClientToReconnect(t *testing.T) {
 		w.Expect(conn.out.inserted != nil).To(Equal(end == errNotSent))
 		w.Expect(ctx.Err()).To(HaveOccurred(), "its context ends with it")
 	}
-}
-
-func TestOnlyAListIsAdmittedAgainWithItsRequest(t *testing.T) {
-	w, v := NewWithT(t), newFakeVerdicts()
-	r, _ := newRedirector(v)
-	receive := func(method string, received error) error {
-		v.failed.Store(false)
-		client := scriptedStream{bareStream: bareStream{ctx: fromEtcdClient(t.Context())}, recv: failing(received)}
-		return r.stream(nil, client, method, func(_ any, s grpc.ServerStream) error {
-			v.failed.Store(true)
-			return s.RecvMsg(new(pb.RangeRequest))
-		})
-	}
-	w.Expect(receive(pb.KV_RangeStream_FullMethodName, nil)).To(MatchError(errUseRange))
-	w.Expect(receive(pb.KV_RangeStream_FullMethodName, errBroken)).To(MatchError(errBroken))
-	w.Expect(receive(pb.Lease_LeaseKeepAlive_FullMethodName, nil)).To(Succeed())
 }

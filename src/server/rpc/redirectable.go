@@ -43,7 +43,7 @@ func classify(ctx context.Context, method string, request any) redirect.Request 
 		// The member may lack the users that a membership change has to be checked against.
 		AboutMember: describesMember(method) || method == pb.Cluster_MemberList_FullMethodName,
 	}
-	if r.Client == redirect.WillingClient && method == pb.KV_RangeStream_FullMethodName {
+	if method == pb.KV_RangeStream_FullMethodName { // no client retries it
 		r.Client = redirect.OtherClient
 	}
 	return r
@@ -56,8 +56,6 @@ func kindOfCall(method string, request any) redirect.Kind {
 	case pb.KV_Put_FullMethodName, pb.KV_DeleteRange_FullMethodName, pb.KV_Compact_FullMethodName,
 		pb.Lease_LeaseGrant_FullMethodName, pb.Lease_LeaseRevoke_FullMethodName:
 		return redirect.Write
-	case pb.Auth_Authenticate_FullMethodName:
-		return redirect.Login
 	case pb.Watch_Watch_FullMethodName, pb.Lease_LeaseKeepAlive_FullMethodName:
 		return redirect.Stream
 	}
@@ -108,10 +106,6 @@ func needOf(method string, request any) redirect.Need {
 	case pb.Cluster_MemberList_FullMethodName:
 		if r, _ := request.(*pb.MemberListRequest); !r.GetLinearizable() {
 			return redirect.Nothing
-		}
-	case pb.KV_RangeStream_FullMethodName:
-		if request == nil { // it is admitted again once it is read
-			return redirect.SoundData
 		}
 	case pb.Lease_LeaseLeases_FullMethodName:
 		return redirect.SoundData

@@ -12,21 +12,6 @@ import (
 	"quoin.dev/server/internal/request/redirect"
 )
 
-// listStream admits a RangeStream again once its request is read, which may be serializable.
-type listStream struct {
-	grpc.ServerStream
-	r *redirector
-}
-
-// RecvMsg implements grpc.ServerStream.
-func (s listStream) RecvMsg(request any) error {
-	if err := s.ServerStream.RecvMsg(request); err != nil {
-		return err
-	}
-	_, err := s.r.admit(s.Context(), pb.KV_RangeStream_FullMethodName, request) // it never stays
-	return err
-}
-
 // moves reports whether an open stream has to be ended to move. quoin's client moves its watches itself, and every client its renewals.
 func (r *redirector) moves(ctx context.Context, method string) bool {
 	return r.monitor != nil && method == pb.Watch_Watch_FullMethodName && clientOf(ctx) == redirect.EtcdClient
@@ -37,9 +22,6 @@ func (r *redirector) moves(ctx context.Context, method string) bool {
 func (r *redirector) stream(server any, stream grpc.ServerStream, method string, handler grpc.StreamHandler) error {
 	if _, err := r.admit(stream.Context(), method, nil); err != nil {
 		return err
-	}
-	if method == pb.KV_RangeStream_FullMethodName {
-		stream = listStream{stream, r}
 	}
 	if !r.moves(stream.Context(), method) {
 		return handler(server, stream)

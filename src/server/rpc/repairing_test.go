@@ -6,7 +6,6 @@ import (
 	"net"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	. "github.com/onsi/gomega"
 	"google.golang.org/grpc"
@@ -52,30 +51,20 @@ func TestRepairingServerLetsEtcdClientsResendWrites(t *testing.T) {
 		_, err = kv.Put(ctx, &pb.PutRequest{Key: []byte("k"), Value: make([]byte, 1<<20)})
 		w.Expect(err).To(MatchError(c.write), c.agent)
 		_, err = kv.Range(ctx, &pb.RangeRequest{Key: []byte("k")})
-		w.Expect(err).To(MatchError(c.write), c.agent)
-		for i := range 12 {
-			time.Sleep(25 * time.Millisecond)
-			_, err = kv.Range(ctx, &pb.RangeRequest{Key: []byte{byte(i)}})
-			w.Expect(err).To(MatchError(c.write), "calls with other keys are no retries")
-		}
-		w.Eventually(func() error {
-			_, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte("k")})
-			return err
-		}, "20s").Should(MatchError(reason), "a client that keeps returning learns the reason")
+		w.Expect(err).To(MatchError(reason), "a read is retried after any such error")
 		_, err = pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
 		w.Expect(err).To(MatchError(reason), c.agent)
 		w.Expect(conn.Close()).To(Succeed())
 	}
 }
 
-func TestRepairingServerIsNotServingAndWaitsForNoOtherClientsRequest(t *testing.T) {
+func TestRepairingServerIsNotServingAndWaitsForNoRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, conn := NewWithT(t), connect(t, NewRepairingServer(func() error { return errStarting }, Options{}))
+		w, conn := NewWithT(t), connect(t, NewRepairingServer(func() error { return errBroken }, Options{}))
 		w.Expect(healthpb.NewHealthClient(conn).Check(t.Context(), &healthpb.HealthCheckRequest{})).To(
 			HaveField("Status", healthpb.HealthCheckResponse_NOT_SERVING))
 		silent, err := conn.NewStream(t.Context(), &grpc.StreamDesc{ClientStreams: true}, pb.KV_Put_FullMethodName)
 		w.Expect(err).NotTo(HaveOccurred())
-		w.Expect(silent.RecvMsg(new(pb.PutResponse))).To(MatchError(status.Error(codes.Unavailable, errStarting.Error())))
-		w.Expect(readBeginning(t.Context())).To(BeNil())
+		w.Expect(silent.RecvMsg(new(pb.PutResponse))).To(MatchError(status.Error(codes.Unavailable, errBroken.Error())))
 	})
 }

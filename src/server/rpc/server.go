@@ -69,9 +69,6 @@ type Options struct {
 	Audit *audit.Log
 	// NoRedirects keeps the server from sending clients to other members.
 	NoRedirects bool
-	// Dismissed, if set, is called before a member that has not started asks a client to reconnect. The caller should delay new
-	// connections briefly, so that the client's next stream goes to another member.
-	Dismissed func()
 	// StreamWorkers is the number of long-lived goroutines that serve requests. 0 is the default.
 	StreamWorkers uint32
 	// Additional options come last, so that they override the others. With any of them, gRPC reads and encodes all messages itself.
@@ -101,7 +98,6 @@ func NewServerWithShortcut(m *member.Member, o Options) (*grpc.Server, grpc.Unar
 	}
 	audits := &auditor{log: o.Audit, revision: m.Revision}
 	redirects := &redirector{member: m, meter: o.Meter, noRedirects: o.NoRedirects || !m.Redirects().Enabled()}
-	redirects.dismisser.notify = o.Dismissed
 	leader := &leaderGuard{leaderless: m.Leaderless, election: m.ElectionTimeout(), moves: redirects.moves}
 	var leave func() context.Context
 	if !redirects.noRedirects {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	. "github.com/onsi/gomega"
@@ -76,34 +75,20 @@ func TestMemberThatCannotServeMovesEtcdClients(t *testing.T) {
 			for err == nil {
 				_, err = c.Recv()
 			}
+			w.Expect(listed).To(MatchError(rpctypes.ErrGRPCTimeout), "no client would retry a streamed list")
 			if !redirects {
-				w.Expect(listed).To(MatchError(rpctypes.ErrGRPCTimeout))
 				w.Expect(time.Since(begun)).To(Equal(30*time.Second), "the watch lasts as long as its client wants")
 				return
 			}
-			w.Expect(listed).To(MatchError(errUseRange))
 			w.Expect(err).To(MatchError(errNotSent))
 			o.Meter.CountRedirect()
 			counts := map[string]uint64{}
 			o.Meter.Redirects(func(reason string, n uint64) { counts[reason] = n })
-			w.Expect(counts).To(Equal(map[string]uint64{"no_leader": 2, "not_serving": 1, "disk_stalled": 0, "behind": 0}))
+			w.Expect(counts).To(Equal(map[string]uint64{"no_leader": 1, "not_serving": 1, "disk_stalled": 0, "behind": 0}))
 		})
 	}
 }
 
 func asEtcdClient(ctx context.Context, pairs ...string) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, append(pairs, rpctypes.MetadataClientAPIVersionKey, "3.7")...)
-}
-
-func TestStartingAndRepairingServersReportDismissedClients(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w, dismissed := NewWithT(t), make(chan struct{}, 1)
-		o := Options{Dismissed: func() { dismissed <- struct{}{} }}
-		starting, repairing := NewServer(startMember(t, withAbsentPeer), o), NewRepairingServer(func() error { return errStarting }, o)
-		for _, server := range []*grpc.Server{starting, repairing} {
-			s := &served{conn: connect(t, server)}
-			w.Expect(s.watches(asEtcdClient(t.Context(), rpctypes.TokenFieldNameGRPC, "new"), t).Recv()).Error().To(MatchError(errNotSent))
-			w.Expect(dismissed).To(Receive())
-		}
-	})
 }

@@ -5,10 +5,13 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
+
+	"quoin.dev/api/rpctypes"
 
 	"quoin.dev/client/internal/endpoint"
 )
@@ -39,7 +42,9 @@ func (c Credentials) ClientHandshake(ctx context.Context, authority string, conn
 	if e.Security != endpoint.TLS {
 		return c.plain.ClientHandshake(ctx, authority, conn)
 	}
-	settings := cmp.Or(c.settings(), &tls.Config{MinVersion: tls.VersionTLS12})
+	settings := cmp.Or(c.settings(), &tls.Config{MinVersion: tls.VersionTLS12}).Clone()
+	// A member that starts holds the handshakes of other gRPC clients. No server selects this protocol.
+	settings.NextProtos = slices.Concat(settings.NextProtos, []string{"h2", rpctypes.UserAgent})
 	name := settings.ServerName
 	if name == "" && authority != e.Authority {
 		name = authority

@@ -18,7 +18,6 @@ const (
 	OtherCall Kind = iota
 	Get            // Range: etcd's client retries it after any error with code Unavailable
 	Write          // of keys or leases
-	Login          // a status call needs its token, and it may succeed before the start ends
 	Stream         // a watch or keepalive stream, which Go clients open again
 )
 
@@ -75,22 +74,15 @@ func Decide(r Request, s State) Decision {
 		}
 		return otherwise
 	}
-	// An etcd member would accept no connection, and its clients would wait. So they get an error that they retry.
-	turnAway := Decision{Action: RefuseClosed, Backoff: redirectable || r.Client == EtcdClient && r.Kind == Stream}
-	if redirectable && r.Kind != Get && r.Kind != Stream {
-		turnAway = Decision{Action: Redirect, Reason: NotServing, Backoff: true}
-	}
 	needsStart := r.Need >= Leader || r.Need == SoundData && r.RequiresLeader
 
 	switch {
 	case s.Learner && !r.ForLearners:
 		return orRedirect(NotServing, Decision{Action: RefuseLearner})
 	case s.Closed && !r.AboutMember:
-		return orRedirect(NotServing, turnAway)
-	case s.Starting && needsStart && leaves:
-		return Decision{Action: Redirect, Reason: NotServing}
-	case s.Starting && needsStart && r.Client == EtcdClient:
-		return untilStarted(r.Kind, s, turnAway)
+		return orRedirect(NotServing, turnAway(r, redirectable))
+	case s.Starting && needsStart && (leaves || r.Client == EtcdClient): // etcd's client gets here only through a proxy
+		return orRedirect(NotServing, Decision{Action: Wait})
 	case r.RequiresLeader && s.Electing: // an etcd follower would not have noticed the leader's crash yet
 		return Decision{Action: Wait}
 	case r.RequiresLeader && s.Leaderless:
@@ -105,13 +97,10 @@ func Decide(r Request, s State) Decision {
 	return Decision{Action: Serve}
 }
 
-// untilStarted decides on a call of etcd's client that stays on a starting member.
-func untilStarted(k Kind, s State, turnAway Decision) Decision {
-	switch {
-	case k == Stream, k == Login && s.Leaderless && !s.NoRedirects: // the logins before streams are identical, and look like retries
-		return turnAway
-	case k == Login:
-		return Decision{Action: Serve}
+// turnAway decides on a call that stays on a member that accepts no clients. A Go client gets an error that it retries.
+func turnAway(r Request, redirectable bool) Decision {
+	if redirectable && r.Kind != Get && r.Kind != Stream {
+		return Decision{Action: Redirect, Reason: NotServing, Backoff: true}
 	}
-	return Decision{Action: Wait}
+	return Decision{Action: RefuseClosed, Backoff: redirectable || r.Client == EtcdClient && r.Kind == Stream}
 }

@@ -151,7 +151,7 @@ func TestMemberWithoutALeaderReportsForeignPeersUntilAnElection(t *testing.T) {
 			requests := c.requests.Load()
 			c.Tracker.Update(2, 2)
 			synctest.Wait()
-			g.Expect(c.Health.Other()).To(BeFalse(), "the election clears the condition at once")
+			g.Expect(c.Health.Check(health.Ready)).To(Succeed(), "the election clears the condition at once")
 			time.Sleep(2 * warningInterval)
 			g.Expect(c.logs.All()).To(HaveExactElements(HaveField("Message", HavePrefix("no longer waiting"))))
 			g.Expect(c.requests.Load()).To(Equal(requests), "a member with a leader sends no queries")
@@ -164,7 +164,7 @@ func TestMissingLeaderAloneIsNotReported(t *testing.T) {
 		g, c := NewWithT(t), newCluster(true, own, down)
 		go c.Run(t.Context())
 		time.Sleep(2 * warningInterval)
-		g.Expect(c.Health.Other()).To(BeFalse())
+		g.Expect(c.Health.Check(health.Ready)).To(Succeed())
 		g.Expect(c.logs.All()).To(BeEmpty())
 	})
 }

@@ -148,16 +148,6 @@ func (h *State) Undecided(a Action) bool {
 // Reason returns the evidence for a condition, or nil if it does not hold.
 func (h *State) Reason(c Condition) error { return h.current.Load().reasons[c] }
 
-// Other reports whether any condition holds besides these.
-func (h *State) Other(besides ...Condition) bool {
-	for c, reason := range h.current.Load().reasons {
-		if reason != nil && !slices.Contains(besides, Condition(c)) {
-			return true
-		}
-	}
-	return false
-}
-
 // Stalled reports whether the member is in the condition DiskStalled or DiskHung.
 func (h *State) Stalled() bool { return h.Reason(DiskStalled) != nil || h.Reason(DiskHung) != nil }
 

@@ -76,14 +76,6 @@ func TestStartAndEndOfAConditionAreLoggedOnce(t *testing.T) {
 		HaveField("Message", "readiness check failed"), HaveField("Message", "readiness check recovered")))
 }
 
-func TestOtherIgnoresTheGivenConditions(t *testing.T) {
-	w, h := NewWithT(t), New(zap.NewNop())
-	w.Expect(h.Other()).To(BeFalse())
-	h.SetDamaged()
-	w.Expect(h.Other(Damaged, Stopped)).To(BeFalse())
-	w.Expect(h.Other(Stopped)).To(BeTrue())
-}
-
 func TestOnlyTheFirstComparisonIsReported(t *testing.T) {
 	h := New(zap.NewNop())
 	NewWithT(t).Expect([]bool{h.SetCompared(), h.SetCompared()}).To(Equal([]bool{true, false}))
