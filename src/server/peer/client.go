@@ -22,7 +22,9 @@ type client struct {
 }
 
 func newClient(id *identity, c Config) *client {
-	snapshots := newRoundTripper(c, 0)
+	patient := c
+	patient.WriteTimeout = max(c.WriteTimeout, snapshotReplyTimeout) // the receiver's disk may pause; see watchTransfer
+	snapshots := newRoundTripper(patient, 0)
 	snapshots.tcp.DisableKeepAlives, snapshots.unix.DisableKeepAlives = true, true
 	return &client{
 		identity:  id,

@@ -132,7 +132,7 @@ const (
 	maxSnapshotsReceived = 4               // being received at a time
 	maxRemotes           = 64              // members known only from their requests
 	maxRemoteURLs        = 16              // URLs accepted from such a member
-	snapshotReplyTimeout = 5 * time.Minute // for the receiver to sync and process a small database it has read
+	snapshotReplyTimeout = 5 * time.Minute // for the receiver to read on, or to sync and process a small database
 	writeChunkBytes      = 1 << 20         // one write under one deadline
 	batchBytes           = 64 << 10        // encoded bytes that are written without waiting for the rest of the batch
 	keptBufferBytes      = 1 << 20         // a larger encoding buffer is freed after use

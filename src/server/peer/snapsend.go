@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -72,7 +73,7 @@ func (t *Transport) sendSnapshot(m *raftpb.Message, db io.ReadCloser, size int64
 	t.cfg.Raft.ReportSnapshot(to, err == nil)
 }
 
-// postSnapshot returns after db is closed. Each write has a deadline, and awaitReply bounds the wait after the last byte.
+// postSnapshot returns after db is closed. Each write has a long deadline, and watchTransfer bounds the other waits.
 func (t *Transport) postSnapshot(m *raftpb.Message, db io.ReadCloser, size int64) error {
 	owner, urls, ok := t.route(m.GetTo())
 	if !ok {
@@ -86,13 +87,7 @@ func (t *Transport) postSnapshot(m *raftpb.Message, db io.ReadCloser, size int64
 		sent: func(n int) { t.observer.Sent(m.GetTo(), n) },
 		read: make(chan struct{}), closed: make(chan struct{}),
 	}
-	t.work.Go(func() {
-		select {
-		case <-body.read:
-			end(t.awaitReply(ctx, m.GetTo(), began, size))
-		case <-ctx.Done():
-		}
-	})
+	t.work.Go(func() { end(t.watchTransfer(ctx, m.GetTo(), body, began, size)) })
 	req := t.client.request(ctx, http.MethodPost, base, pathSnapshot, body)
 	req.Header.Set("Content-Type", "application/octet-stream")
 	err := t.do(t.client.snapshots, req, m.GetTo())
@@ -108,23 +103,25 @@ func (t *Transport) postSnapshot(m *raftpb.Message, db io.ReadCloser, size int64
 	return err
 }
 
-// awaitReply bounds the wait for the response to a fully sent snapshot. It returns nil when ctx is done, or an error to give up
-// with. The receiver may need minutes to fsync the snapshot. But if its streams have broken since the POST began, its process may
-// have exited even though the POST's connection looks healthy.
-func (t *Transport) awaitReply(ctx context.Context, to uint64, began time.Time, size int64) error {
+// watchTransfer returns nil when ctx is done, or an error to give up with. The receiver's disk may pause, and may need minutes to fsync
+// the snapshot. But if nothing moves and its streams have broken since the POST began, its process may have exited even though the
+// POST's connection looks healthy.
+func (t *Transport) watchTransfer(ctx context.Context, to uint64, body *snapshotBody, began time.Time, size int64) error {
 	timeout := snapshotReplyTimeout + time.Duration(size/minLoadBytesPerSecond)*time.Second
-	late := time.NewTimer(timeout)
-	defer late.Stop()
+	var late <-chan time.Time
 	look := time.NewTicker(t.cfg.ReadTimeout)
 	defer look.Stop()
-	for {
+	for read := body.read; ; {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-late.C:
+		case <-read:
+			read, late = nil, time.After(timeout)
+		case <-late:
 			return fmt.Errorf("the receiver did not respond within %v", timeout)
 		case <-look.C:
-			if p := t.directory.Load().peers[to]; p != nil && !p.status.uninterruptedSince(began) {
+			moved := body.moved.Swap(false)
+			if p := t.directory.Load().peers[to]; !moved && p != nil && !p.status.uninterruptedSince(began) {
 				return errReceiverDisconnected
 			}
 		}
@@ -137,6 +134,7 @@ type snapshotBody struct {
 	sent   func(int)
 	read   chan struct{} // closed when everything was read
 	closed chan struct{}
+	moved  atomic.Bool // set by each Read
 
 	mu   sync.Mutex // guards the rest
 	head *bytes.Reader
@@ -155,6 +153,7 @@ func (b *snapshotBody) Read(p []byte) (int, error) {
 	}
 	n, err := b.next(p)
 	b.sent(n)
+	b.moved.Store(true)
 	if err != nil && b.err == nil {
 		b.err = err
 		if err == io.EOF {

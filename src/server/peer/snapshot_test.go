@@ -169,6 +169,32 @@ func TestSnapshotOverABrokenOrSilentLinkFails(t *testing.T) {
 	}
 }
 
+// pausingDir reads nothing for a time before it stores a database.
+type pausingDir struct {
+	SnapshotDir
+	pause time.Duration
+}
+
+func (d pausingDir) SaveDB(r io.Reader, index uint64) (int64, error) {
+	time.Sleep(d.pause)
+	return d.SnapshotDir.SaveDB(r, index)
+}
+
+func TestSnapshotOutlastsAPauseOfTheReceiversDisk(t *testing.T) {
+	for pause, arrives := range map[time.Duration]bool{2 * time.Minute: true, 2 * snapshotReplyTimeout: false} {
+		synctest.Test(t, func(t *testing.T) {
+			members, _ := simulated(t, 2, func(c *Config) { c.SnapshotDir = pausingDir{c.SnapshotDir, pause} })
+			pass(time.Second)
+			const size = 32 << 20
+			members[0].SendSnapshot(snapshotTo(2, 5), &database{left: size}, size)
+			pass(pause + time.Minute)
+			if got := members[0].raft.reports(2); len(got) != 1 || got[0] != arrives {
+				t.Errorf("after a pause of %v, the reports are %v", pause, got)
+			}
+		})
+	}
+}
+
 func TestSnapshotWithoutAnswerFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		members, _ := simulated(t, 2, nil)

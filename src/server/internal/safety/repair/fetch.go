@@ -80,10 +80,23 @@ func (j *job) download(ctx context.Context, url, path string) (f datadir.Fetched
 	if err := j.checkPosition(f.Snapshot.GetMetadata()); err != nil {
 		return f, err
 	}
-	return f, save(j.FS, path, body, h.Bytes, func(done int64) {
-		stall.Reset(stallTimeout(j.Timeout))
+	stall.Stop()
+	return f, save(j.FS, path, timedReader{body, stall, stallTimeout(j.Timeout)}, h.Bytes, func(done int64) {
 		j.Tracker.Update(func(p *Progress) { p.DoneBytes, p.TotalBytes = done, h.Bytes })
 	})
+}
+
+// timedReader runs a timer only during its reads, so that a pause of this member's disk is not blamed on the peer.
+type timedReader struct {
+	r       io.Reader
+	timer   *time.Timer
+	timeout time.Duration
+}
+
+func (t timedReader) Read(p []byte) (int, error) {
+	t.timer.Reset(t.timeout)
+	defer t.timer.Stop()
+	return t.r.Read(p)
 }
 
 // checkPosition repeats what the peer has checked, for the position that it has actually sent.

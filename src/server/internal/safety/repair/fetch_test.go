@@ -188,6 +188,16 @@ func TestDownloadMayBeSlowButMustNotStall(t *testing.T) {
 	}
 }
 
+func TestDownloadOutlastsAPauseOfThisDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDownload(t)
+		d.helper.database = make([]byte, 4*chunkBytes)
+		d.network.beforeRead = context.Cause
+		d.disk.Add(vfs.Rule{Op: vfs.OpWrite, Do: func() { time.Sleep(2 * stallTimeout(d.Timeout)) }})
+		NewWithT(t).Expect(d.download(t.Context(), helperURL, d.path)).Error().NotTo(HaveOccurred())
+	})
+}
+
 func TestDownloadRejectsAnInvalidPosition(t *testing.T) {
 	g, d := NewWithT(t), newDownload(t)
 	position, err := proto.Marshal(&raftpb.Snapshot{Metadata: d.helper.position})

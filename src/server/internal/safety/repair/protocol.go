@@ -30,6 +30,11 @@ const (
 // stallTimeout returns how long either side of a call waits for the next bytes: one request timeout for the network, and one for the peer.
 func stallTimeout(request time.Duration) time.Duration { return 2 * request }
 
+// receiverTimeout is how long the sender of a database waits for the receiver, whose disk may pause.
+func receiverTimeout(request time.Duration) time.Duration {
+	return max(stallTimeout(request), 2*time.Minute)
+}
+
 // request describes the damaged member. Its cluster ID is 0 if it has lost that too.
 type request struct {
 	lineage.State

@@ -205,7 +205,7 @@ func (s *Server) send(w http.ResponseWriter, h header, db io.Reader) error {
 	}()
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Connection", "close") // so that no other request inherits the deadline
-	_ = control.SetWriteDeadline(time.Now().Add(stallTimeout(s.Timeout)))
+	_ = control.SetWriteDeadline(time.Now().Add(receiverTimeout(s.Timeout)))
 	if err := h.write(w); err != nil {
 		return err
 	}
@@ -213,7 +213,7 @@ func (s *Server) send(w http.ResponseWriter, h header, db io.Reader) error {
 	for left := h.Bytes; left > 0; left -= chunkBytes {
 		chunk := buf[:min(left, chunkBytes)]
 		_, err := io.ReadFull(db, chunk)
-		_ = control.SetWriteDeadline(time.Now().Add(stallTimeout(s.Timeout)))
+		_ = control.SetWriteDeadline(time.Now().Add(receiverTimeout(s.Timeout)))
 		if err = errors.Join(err, s.Running.Err(), s.Unfit()); err != nil { // after the deadline is set, so that a stop is not missed
 			return err
 		}
