@@ -73,8 +73,8 @@ func (b *prober) probe() {
 		return
 	}
 	b.p.t.observer.RoundTrip(b.p.id, rtt)
-	// The peer wrote the response about half a round trip ago.
-	drift := now.Add(-rtt / 2).Sub(reply.Now).Abs()
+	// The peer read its clock at some time between start and now. Either side may have been paused, so only the excess is certain.
+	drift := max(start.Sub(reply.Now), reply.Now.Sub(now))
 	if drift > maxClockDrift && now.Sub(b.driftLogged) >= driftLogInterval {
 		b.driftLogged = now
 		b.p.log.Warn("high clock drift between this member and a peer; synchronize the clocks with NTP",

@@ -103,6 +103,31 @@ func TestClockDriftAndSilenceAreWrittenAboutSparingly(t *testing.T) {
 	})
 }
 
+func TestPausedPeerHasNoClockDrift(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		core, logs := observer.New(zapcore.WarnLevel)
+		members, network := simulated(t, 1, func(c *Config) { c.Logger = zap.New(core) })
+		l, err := network.Host("m3").Listen("m3:2380")
+		if err != nil {
+			t.Fatal(err)
+		}
+		paused := NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			select {
+			case <-time.After(3 * time.Second):
+				serveProbing(w, r)
+			case <-r.Context().Done():
+			}
+		}))
+		go paused.Serve(l)
+		defer paused.Close()
+		members[0].AddPeer(3, []string{"http://m3:2380"})
+		pass(time.Minute)
+		if n := logs.FilterMessageSnippet("clocks").Len() + logs.FilterMessageSnippet("probes").Len(); n != 0 {
+			t.Errorf("%d lines about the clock or failed probes", n)
+		}
+	})
+}
+
 func TestTLSAndUnixSockets(t *testing.T) {
 	noLeaks(t)
 	for _, scheme := range []string{"https", "unix", "unixs"} {
