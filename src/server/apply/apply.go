@@ -57,8 +57,8 @@ type Result struct {
 	// Response is the RPC response, without the member-specific header fields. It is nil when Err is set.
 	Response any
 	Err      error
-	// Physical is closed when a compaction has removed what it compacted; nil for other requests.
-	Physical <-chan struct{}
+	// Physical is closed when a compaction has removed what it compacted, or delivers why it has not; nil for other requests.
+	Physical <-chan error
 	// Reads are the parts of Response that ApplyDeferring has left out, or nil. The caller must release them.
 	Reads *Reads
 }

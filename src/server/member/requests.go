@@ -3,6 +3,7 @@ package member
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	pb "quoin.dev/api/etcdserverpb"
@@ -64,8 +65,19 @@ func (m *Member) Read(f func(*apply.State) error) error {
 }
 
 // WaitPhysical waits until a compaction has removed its revisions from the database.
-func (m *Member) WaitPhysical(ctx context.Context, removed <-chan struct{}) error {
-	return m.stopper.Await(ctx, removed)
+// Errors: ErrStopped, that of ctx, and the compaction's.
+func (m *Member) WaitPhysical(ctx context.Context, removed <-chan error) error {
+	select {
+	case err := <-removed:
+		if err != nil {
+			return fmt.Errorf("etcdserver: the revision is compacted, but this member has not freed the space yet; see its log: %w", err)
+		}
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-m.stopper.Done():
+		return ErrStopped
+	}
 }
 
 // NewWatchStream returns an empty watch stream, which must be closed. It continues across the installation of a snapshot.

@@ -24,23 +24,33 @@ type compaction struct {
 	resumed   bool  // deletion had begun before the store was opened: there is no hash
 	wantsHash bool  // the hash is still to be computed
 	hashed    chan struct{}
-	endHash   func() // closes hashed, once
-	done      chan struct{}
+	endHash   func()     // closes hashed, once
+	done      chan error // capacity 1; see Compact
 	// found counts the rows that have left the index, and passed those that the backend has been told to delete.
 	found, passed atomic.Int64
 }
 
 func newCompaction(rev, prev int64, resumed bool) *compaction {
-	j := &compaction{rev: rev, prev: prev, resumed: resumed, hashed: make(chan struct{}), done: make(chan struct{})}
+	j := &compaction{rev: rev, prev: prev, resumed: resumed, hashed: make(chan struct{}), done: make(chan error, 1)}
 	j.endHash = sync.OnceFunc(func() { close(j.hashed) })
 	return j
 }
 
+// finish tells the callers of Compact the result of their compactions.
+func finish(jobs []*compaction, err error) {
+	for _, j := range jobs {
+		if err != nil {
+			j.done <- err
+		}
+		close(j.done)
+	}
+}
+
 // Compact makes revisions below rev unreadable and schedules the deletion of superseded revisions. For each key it keeps the
 // newest revision up to rev, unless that is a tombstone older than rev. The scheduled-compaction marker is part of the batch
-// that the backend's next Commit closes. done is closed once the deletions are flushed. That requires the Commit, so the writer
-// must not wait for done. Errors: ErrCompacted, ErrFutureRevision.
-func (s *Store) Compact(rev int64) (done <-chan struct{}, err error) {
+// that the backend's next Commit closes. done is closed once the deletions are flushed, or after it has delivered the error that
+// stopped them. That requires the Commit, so the writer must not wait for done. Errors: ErrCompacted, ErrFutureRevision.
+func (s *Store) Compact(rev int64) (done <-chan error, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	prev := s.compacted.Load()
@@ -86,6 +96,10 @@ func (c *compactor) start(s *Store) {
 func (c *compactor) close() {
 	c.cancel()
 	<-c.ended
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	finish(c.queue, ErrClosed)
+	c.queue = nil
 }
 
 func (c *compactor) add(j *compaction) {
@@ -134,12 +148,16 @@ func (c *compactor) run() {
 			if c.ctx.Err() == nil {
 				c.s.o.Logger.Error("compaction failed; it resumes at the next start",
 					zap.Int64("revision", newest.rev), zap.Error(err))
+			} else {
+				err = ErrClosed
 			}
+			finish(jobs, err)
 			continue
 		}
 		go func() {
 			err := c.s.b.FlushLater()
 			task.End()
+			defer finish(jobs, err)
 			if err != nil {
 				return // the backend is closed or broken: the deletion is resumed at the next start
 			}
@@ -147,9 +165,6 @@ func (c *compactor) run() {
 			if c.ctx.Err() == nil { // the logger may not outlive the store
 				c.s.o.Logger.Info("finished scheduled compaction", zap.Int64("compact-revision", newest.rev),
 					zap.Int64("deleted-revisions", newest.found.Load()), zap.Duration("took", time.Since(begun)))
-			}
-			for _, j := range jobs {
-				close(j.done)
 			}
 		}()
 	}

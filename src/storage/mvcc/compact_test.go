@@ -203,7 +203,7 @@ func TestCompactionIsDoneOnlyOnceItIsFlushed(t *testing.T) {
 			if flushed {
 				g.Expect(done).To(BeClosed())
 			} else {
-				g.Expect(done).NotTo(BeClosed())
+				g.Expect(done).To(Receive(HaveOccurred()))
 				g.Expect(s.compact.beingDeleted()).To(HaveLen(1), "the rows are still in the file")
 			}
 			g.Expect(logs.All()).To(BeEmpty(), "the logger was used after Close")
@@ -254,7 +254,7 @@ func TestCompactionThatCannotReadARowFailsWithoutAHash(t *testing.T) {
 
 				done := startCompaction(t, s, rev)
 				advance(time.Minute)
-				g.Expect(done).NotTo(BeClosed())
+				g.Expect(done).To(Receive(MatchError(ContainSubstring("is malformed"))))
 				g.Expect(logs.All()).To(ConsistOf(HaveField("Message", "compaction failed; it resumes at the next start")))
 				g.Expect(logs.All()[0].ContextMap()).To(HaveKeyWithValue("error", ContainSubstring("is malformed")))
 				g.Expect(finishedCompaction(t, b)).To(BeEquivalentTo(1 + keys))
@@ -301,7 +301,7 @@ func TestCompactionWaitsForEveryKindOfRead(t *testing.T) {
 			inBubble(t, Options{}, func(g *WithT, t *testing.T, s *Store, _ *backend.Backend) {
 				s.chunkKeys = c.chunkKeys
 				supersede(s, 3)
-				var done <-chan struct{}
+				var done <-chan error
 				check(t, c.read(s, sync.OnceFunc(func() {
 					done = startCompaction(t, s, supersede(s, 3))
 					advance(time.Minute)

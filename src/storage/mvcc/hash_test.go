@@ -62,7 +62,7 @@ func TestCompactionDoesNotDeleteRowsUnderAHash(t *testing.T) {
 		commit(t, b)
 		want, err := s.HashKV(0)
 		check(t, err)
-		var compacted <-chan struct{}
+		var compacted <-chan error
 		got, err := s.hashAt(0, func(ctx context.Context, keep sortedRevs, from, rev int64) (checksum, error) {
 			compacted, err = s.Compact(rev)
 			check(t, err)

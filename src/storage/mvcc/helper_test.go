@@ -117,7 +117,7 @@ func advance(d time.Duration) {
 }
 
 // startCompaction schedules a compaction and flushes its marker.
-func startCompaction(t *testing.T, s *Store, rev int64) <-chan struct{} {
+func startCompaction(t *testing.T, s *Store, rev int64) <-chan error {
 	t.Helper()
 	done, err := s.Compact(rev)
 	check(t, err)

@@ -17,10 +17,13 @@ import (
 	"quoin.dev/storage/schema"
 )
 
-func wait(t testing.TB, done <-chan struct{}) {
+func wait[T any](t testing.TB, done <-chan T) {
 	t.Helper()
 	select {
-	case <-done:
+	case result, failed := <-done:
+		if failed {
+			t.Fatal(result)
+		}
 	case <-time.After(time.Minute):
 		t.Fatal("timed out")
 	}
@@ -176,7 +179,7 @@ func TestCompactionWaitsForPinnedReader(t *testing.T) {
 	for i := range 10 {
 		put(s, fmt.Sprintf("k%d", i), "old")
 	}
-	var done <-chan struct{}
+	var done <-chan error
 	n := 0
 	info, err := s.Range(context.Background(), []byte("k"), []byte("l"), RangeOptions{}, func(raw []byte) error {
 		if n++; n == 1 {

@@ -197,7 +197,7 @@ type twin struct {
 
 	index     uint64
 	committed map[uint64]*model // the model after each commit
-	pending   []<-chan struct{} // compactions
+	pending   []<-chan error    // compactions
 	inTxn     bool
 	pins      []pinned
 }
