@@ -45,9 +45,8 @@ var _ = Describe("a directory that can not be used", func() {
 		other := prepare(cluster.Options{Members: 1}).Members[0]
 		other.Dir = c.Members[0].Dir
 		Expect(other.Launch()).To(Succeed())
-		Eventually(other.Running, "20s").Should(BeFalse())
-		Expect(other.ExitCode()).NotTo(Equal(0))
-		Expect(other.Log()).To(ContainSubstring("in use by another process"))
+		Eventually(other.Log, "20s").Should(ContainSubstring("waiting for another process to release the data directory"))
+		Expect(other.Stop()).To(Succeed())
 		_, err := connect(c).Put(within(time.Minute), "still", "alive")
 		Expect(err).NotTo(HaveOccurred())
 	})

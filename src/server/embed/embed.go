@@ -114,7 +114,8 @@ type Options struct {
 	FS vfs.FS
 	// Repairs records disk damage and its repair, for the metrics. Pass the same one to each start of a member. It may be nil.
 	Repairs *member.RepairTracker
-	// Context cancels a start that waits for its peers, to repair disk damage or with --initial-cluster-state=auto. It may be nil.
+	// Context cancels a start that waits: for another process to release the data directory, or for its peers, to repair disk damage
+	// or with --initial-cluster-state=auto. It may be nil.
 	Context context.Context
 	// Tasks, if not nil, shows the progress of long operations, from the load of the database on.
 	Tasks *meter.Tasks

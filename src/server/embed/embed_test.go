@@ -29,7 +29,6 @@ import (
 	"quoin.dev/pkg/testport"
 	"quoin.dev/server/config"
 	"quoin.dev/server/member"
-	"quoin.dev/storage/backend"
 )
 
 // settings are those of a cluster of one on ports that the system picks.
@@ -298,7 +297,6 @@ func TestFailedStartLeavesNothing(t *testing.T) {
 		"client port in use": {func(cfg *config.Config) { cfg.ListenClientURLs = urls("http://" + holder.ClientAddrs()[0].String()) }, "address already in use"},
 		"peer port in use":   {func(cfg *config.Config) { cfg.ListenPeerURLs = urls("http://" + holder.PeerAddrs()[0].String()) }, "address already in use"},
 		"no certificate":     {func(cfg *config.Config) { cfg.ListenClientURLs = urls("https://127.0.0.1:0") }, "requires a TLS certificate"},
-		"directory in use":   {func(cfg *config.Config) { cfg.DataDir = holder.cfg.DataDir }, backend.ErrLocked.Error()},
 		"unknown name":       {func(cfg *config.Config) { cfg.Name = "somebody" }, "somebody"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -308,12 +306,10 @@ func TestFailedStartLeavesNothing(t *testing.T) {
 			c.spoil(cfg)
 			_, err := Start(cfg, zap.NewNop())
 			w.Expect(err).To(MatchError(ContainSubstring(c.want)))
-			if name != "directory in use" {
-				cfg := *cfg
-				cfg.Name = "m0"
-				cfg.ListenClientURLs, cfg.ListenPeerURLs = urls("http://127.0.0.1:0"), urls("http://127.0.0.1:0")
-				startServing(t, &cfg).Stop() // the directory can be used
-			}
+			next := *cfg
+			next.Name = "m0"
+			next.ListenClientURLs, next.ListenPeerURLs = urls("http://127.0.0.1:0"), urls("http://127.0.0.1:0")
+			startServing(t, &next).Stop() // the directory can be used
 		})
 	}
 	holder.Stop()

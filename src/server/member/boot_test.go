@@ -1,11 +1,12 @@
 package member
 
 import (
-	"errors"
+	"context"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	. "github.com/onsi/gomega"
 	"go.etcd.io/raft/v3/raftpb"
@@ -289,12 +290,20 @@ func TestChangedFlagsAfterAnInterruptedBootstrapAreRefused(t *testing.T) {
 	})
 }
 
-func TestDirectoryInUseIsRefused(t *testing.T) {
+func TestStartWaitsForADirectoryInUse(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		m := startReady(t, singleConfig(t))
-		w.Expect(errors.Is(startError(t, m.cfg), backend.ErrLocked)).To(BeTrue())
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		_, err := Start(withDefaults(t, Options{Config: m.cfg, Context: ctx, Fatal: func(error) {}}))
+		w.Expect(err).To(And(MatchError(backend.ErrLocked), MatchError(context.DeadlineExceeded)))
 		m.put(t, "a", "1")
+
+		revision, err := m.Revision()
+		w.Expect(err).NotTo(HaveOccurred())
+		time.AfterFunc(time.Minute, m.Stop)
+		w.Expect(startReady(t, m.cfg).Revision()).To(Equal(revision))
 	})
 }
 

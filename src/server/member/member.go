@@ -91,8 +91,8 @@ type Options struct {
 	Repairs *RepairTracker
 	// Tasks shows the progress of long operations, from the load of the database on. nil only logs it.
 	Tasks *meter.Tasks
-	// Context cancels a start that waits for peers or downloads a database to repair damage. It has no effect once Start has
-	// returned. nil never cancels.
+	// Context cancels a start that waits for peers or for the data directory, or downloads a database to repair damage. It has no
+	// effect once Start has returned. nil never cancels.
 	Context context.Context
 	// Auto is required with --initial-cluster-state=auto, and nil otherwise.
 	Auto *AutoCluster
@@ -179,7 +179,8 @@ type Member struct {
 // Start opens or creates the data directory and runs the member. The caller must serve PeerHandler. After an error nothing is
 // running and no file is open.
 //
-// Start repairs damaged files. If it needs peers for that, it waits for them until Options.Context is canceled.
+// Start repairs damaged files. If it needs peers for that, or another process has the directory open, it waits until
+// Options.Context is canceled.
 func Start(o Options) (*Member, error) {
 	o.Resolver = cmp.Or(o.Resolver, net.DefaultResolver)
 	o.Context = cmp.Or(o.Context, context.Background())

@@ -4,15 +4,19 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync"
 
 	"go.uber.org/zap"
 
 	"quoin.dev/pkg/meter"
+	"quoin.dev/pkg/vfs"
+
 	"quoin.dev/server/internal/cluster/autocluster"
 	"quoin.dev/server/internal/disk/datadir"
 	"quoin.dev/server/internal/disk/store"
 	"quoin.dev/server/internal/safety/health"
 	"quoin.dev/server/internal/safety/repair"
+	"quoin.dev/storage/backend"
 )
 
 // The types that describe damage and its repair.
@@ -32,6 +36,10 @@ func open(o Options) (*Member, error) {
 	o.loader = store.NewLoader()
 	o.loader.Tasks = o.Tasks
 	o.Repairs = cmp.Or(o.Repairs, new(RepairTracker))
+	waits := sync.OnceFunc(func() {
+		o.Logger.Warn("waiting for another process to release the data directory; stop that process, or use another --data-dir",
+			zap.String("data-dir", o.Config.DataDir))
+	})
 	for repairs := uint(0); ; {
 		if o.Auto != nil {
 			if err := o.Auto.Prepare(o.Context); err != nil {
@@ -47,6 +55,13 @@ func open(o Options) (*Member, error) {
 		}
 		m.close()
 		if errors.Is(err, autocluster.ErrStartOver) {
+			continue
+		}
+		if errors.Is(err, backend.ErrLocked) || errors.Is(err, vfs.ErrLocked) {
+			waits()
+			if stopped := datadir.AwaitRelease(o.Context, o.Config, o.FS); stopped != nil {
+				return nil, errors.Join(err, stopped)
+			}
 			continue
 		}
 		if errors.Is(err, errOutvoted) {

@@ -86,7 +86,7 @@ func (s *survey) lastTerm() uint64 {
 
 // RollBack makes the next Open start from the short log, as a member that is lost. It needs Damage.Short.
 func (d *Damage) RollBack() error {
-	if err := d.checkUnlocked(); err != nil {
+	if err := d.s.checkUnlocked(); err != nil {
 		return err
 	}
 	state := d.short.claim()

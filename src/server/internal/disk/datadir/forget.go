@@ -59,7 +59,7 @@ func parseRejoin(data []byte) *rejoinRecord {
 
 // Forget makes the next Open move all files aside, and start as a member that has lost its data. members is the cluster's current list.
 func (d *Damage) Forget(clusterID uint64, members []membership.Member) error {
-	if err := d.checkUnlocked(); err != nil {
+	if err := d.s.checkUnlocked(); err != nil {
 		return err
 	}
 	return rejoinRecord{

@@ -103,9 +103,9 @@ func databaseFiles(fsys vfs.FS, cfg *config.Config, snapshots bool) (paths []str
 }
 
 // checkUnlocked returns an error if a live process uses the WAL. The lock of a missing or damaged database does not tell.
-func (d *Damage) checkUnlocked() error {
-	for _, path := range d.s.segments() {
-		f, err := vfs.Lock(d.s.walFS, path)
+func (s *survey) checkUnlocked() error {
+	for _, path := range slices.Backward(s.segments()) { // the newest is always locked, and the oldest may be about to be purged
+		f, err := vfs.Lock(s.walFS, path)
 		if errors.Is(err, vfs.ErrLocked) {
 			return fmt.Errorf("member: stop the other process that uses this data directory: %w", err)
 		}
@@ -119,7 +119,7 @@ func (d *Damage) checkUnlocked() error {
 // DropDatabase moves the database and the snapshots aside, so that the next Open replays the whole WAL. The database goes last, so
 // that a crash leaves the same damage or none.
 func (d *Damage) DropDatabase(set aside.Set) error {
-	if err := d.checkUnlocked(); err != nil {
+	if err := d.s.checkUnlocked(); err != nil {
 		return err
 	}
 	return set.Move(d.s.fsys, databaseFiles(d.s.fsys, d.s.cfg, true)...)
