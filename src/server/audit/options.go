@@ -39,3 +39,11 @@ func (o Options) Check() error {
 	}
 	return nil
 }
+
+// File returns the path of the log, or "" if it is not written to a file.
+func (o Options) File() string {
+	if o.Path == Stderr {
+		return ""
+	}
+	return o.Path
+}

@@ -6,6 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
 
 	"gopkg.in/natefinch/lumberjack.v2"
 )
@@ -47,4 +52,35 @@ func (r Rotation) Open(path string) io.WriteCloser {
 		Filename: path, MaxSize: r.MaxSizeMiB, MaxAge: r.MaxAgeDays, MaxBackups: r.MaxBackups,
 		LocalTime: r.LocalTime, Compress: r.Compress,
 	}
+}
+
+// rotatedTimeLayout is the time in the name of a rotated file.
+const rotatedTimeLayout = "2006-01-02T15-04-05.000"
+
+// Rotated lists the files in the directory of path that its rotation has left, oldest first.
+func Rotated(path string) (files []fs.FileInfo) {
+	extension := filepath.Ext(path)
+	prefix := strings.TrimSuffix(filepath.Base(path), extension) + "-"
+	entries, _ := os.ReadDir(filepath.Dir(path)) // the writer reports a directory that cannot be used
+	for _, e := range entries {
+		rest, hasPrefix := strings.CutPrefix(e.Name(), prefix)
+		stamp, hasExtension := strings.CutSuffix(strings.TrimSuffix(rest, ".gz"), extension)
+		if _, err := time.Parse(rotatedTimeLayout, stamp); err != nil || !hasPrefix || !hasExtension {
+			continue
+		}
+		if info, err := e.Info(); err == nil && info.Mode().IsRegular() {
+			files = append(files, info)
+		}
+	}
+	return files
+}
+
+// RotatedFile returns the output that is rotated, or "".
+func (o Options) RotatedFile() string {
+	for _, name := range o.Outputs {
+		if o.EnableRotation && !isSpecial(name) {
+			return name
+		}
+	}
+	return ""
 }

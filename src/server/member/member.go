@@ -34,6 +34,7 @@ import (
 	"quoin.dev/server/internal/disk/catchup"
 	"quoin.dev/server/internal/disk/datadir"
 	"quoin.dev/server/internal/disk/quota"
+	"quoin.dev/server/internal/disk/reserve"
 	"quoin.dev/server/internal/disk/snapshotter"
 	"quoin.dev/server/internal/disk/space"
 	"quoin.dev/server/internal/disk/store"
@@ -56,6 +57,7 @@ import (
 	"quoin.dev/server/internal/safety/standing"
 	"quoin.dev/server/peer"
 	"quoin.dev/server/raftnode"
+	"quoin.dev/storage/backend"
 )
 
 // Options are what a member needs besides its configuration.
@@ -128,6 +130,10 @@ type Member struct {
 	dir    *datadir.Dir
 	store  *store.Store
 	tokens auth.TokenProvider
+
+	reserve      *reserve.Keeper
+	reserveBytes int64
+	transfers    backend.Transfers
 
 	repairs *RepairTracker
 	aside   *aside.Store
@@ -272,6 +278,7 @@ func (m *Member) run(resolver *net.Resolver) {
 		func() { m.mixed.Run(ctx) },
 		m.runScrub,
 		m.syncWALBound,
+		m.keepReserve,
 		func() { m.dir.Purge(ctx.Done(), m.neededWAL) },
 		func() { m.dir.Watch(ctx.Done(), m.health.SetDamaged, m.fatal) },
 		func() { m.leadership.ElectAlone(m.dir.Forcing) },

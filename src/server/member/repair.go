@@ -74,7 +74,7 @@ func open(o Options) (*Member, error) {
 		}
 		repairer := repair.Repairer{
 			Logger: m.logger, Tracker: m.repairs, Aside: m.aside, Client: m.peers.HTTP, FS: o.DataFS, WALOptions: m.walOptions(o), Loader: o.loader,
-			Timeout: m.cfg.RequestTimeout(),
+			Timeout: m.cfg.RequestTimeout(), RequestSpace: func(bytes int64) { m.reserve.Request(m.databaseDir(), bytes) },
 		}
 		repaired, err := repairer.Repair(o.Context, damaged)
 		m.peers.HTTP.CloseIdleConnections()

@@ -49,6 +49,7 @@ func (m *Member) wire(o Options) error {
 	forwarding.MaxConnsPerHost = o.ForwardConnections
 	m.forwarder.HTTP = &http.Client{Transport: peer.NewRoundTripper(forwarding)}
 	m.wireMemory(o)
+	m.wireReserve(o)
 	if err := m.wireStore(o); err != nil {
 		return err
 	}
@@ -96,7 +97,10 @@ func (m *Member) wireStore(o Options) error {
 		Config: m.cfg, Logger: m.logger, Meter: m.meter, OnFatal: m.fatal, PendingBytes: cmp.Or(o.PendingBytes, m.shares.WriteBufferBytes),
 		Applied: new(applied.Index), Clock: lease.NewClock(), Auth: auth.New(m.tokens), Watches: watch.New(m.logger), Loader: o.loader,
 		FS: o.DataFS, StallBytes: m.shares.StallBytes, AwaitLog: m.awaitSynced,
-		InDoubt: func() bool { return m.inDoubt(o.FS) }, SetAside: func(path string) error { return m.setAside(o.DataFS, path) },
+		Transfers:    &m.transfers,
+		RequireSpace: func(bytes int64) bool { return m.reserve.Require(m.databaseDir(), bytes) },
+		RequestSpace: func(bytes int64) { m.reserve.Request(m.databaseDir(), bytes) },
+		InDoubt:      func() bool { return m.inDoubt(o.FS) }, SetAside: func(path string) error { return m.setAside(o.DataFS, path) },
 	})
 	m.store.Watches.LimitBuffer(m.shares.WatchBytes)
 	m.meter.Leases, m.meter.Watches = m.store.Clock.Meter(), m.store.Watches.Meter()
@@ -116,12 +120,16 @@ func (m *Member) walOptions(o Options) wal.Options {
 	if m.cfg.Storage.UnsafeNoFsync {
 		files = vfs.NoSync(files)
 	}
-	return wal.Options{FS: files, SegmentBytes: o.WALSegmentBytes, Logger: m.logger, Meter: m.meter.WAL}
+	return wal.Options{
+		FS: files, SegmentBytes: o.WALSegmentBytes, Logger: m.logger, Meter: m.meter.WAL,
+		RequireSpace: func(bytes int64) { m.reserve.Require(m.cfg.WALPath(), bytes) },
+	}
 }
 
 func (m *Member) openDirectory(o Options) (err error) {
 	finder := join.Finder{Config: m.cfg, Logger: m.logger, Resolver: o.Resolver, Client: m.peers.HTTP}
 	finder.Auto = func(ownID uint64) (bootstrap.Identity, error) { return o.Auto.Find(o.Context, ownID) }
+	m.requireReserve()
 	m.dir, err = datadir.Open(datadir.Deps{
 		Config: m.cfg, Logger: m.logger, SnapMeter: m.meter.Snap, Store: m.store, FS: o.DataFS, WALOptions: m.walOptions(o), Aside: m.aside,
 		Restarted:    o.Restarted,

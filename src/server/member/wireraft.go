@@ -30,7 +30,7 @@ func (m *Member) wireTransport(c peer.Config) {
 	c.ReadTimeout, c.WriteTimeout = m.cfg.Raft.ReadTimeout, m.cfg.Raft.WriteTimeout
 	c.Logger, c.Observer = m.logger.WithOptions(zap.WrapCore(twentyEachMinute)), m.meter.Peers
 	m.meter.Peers.Removed = events{m}.IsRemoved
-	c.Raft, c.SnapshotDir, c.Gate = events{m}, m.dir.Snaps, m.fence
+	c.Raft, c.SnapshotDir, c.Gate = events{m}, snapshotDir{m}, m.fence
 	c.OnRemoved = m.reportRemoved
 	c.QueueBytes = 2 * m.shares.PeerBytes // above what raft keeps in flight, so that a healthy link loses nothing
 	c.ProcessNeverBlocks = true

@@ -86,6 +86,12 @@ type Options struct {
 	SyncDir func(name string) error
 	// FreeBytes returns the free space on the disk that holds dir. nil = ask the operating system.
 	FreeBytes func(dir string) (int64, error)
+	// RequireSpace, if set, frees that much space on the file's disk before a flush, and reports whether it has. RequestSpace does so for
+	// a defragmentation, which fails without harm.
+	RequireSpace func(bytes int64) bool
+	RequestSpace func(bytes int64)
+	// Transfers, if set, tracks the Snapshots.
+	Transfers *Transfers
 	// OnFatal is called once, when a flush fails or any operation finds damage (see damage.As). Nothing is flushed after that, so
 	// the caller must stop using the backend. It must not block. nil = the error is only recorded and returned by Flush.
 	OnFatal func(error)

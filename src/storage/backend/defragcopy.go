@@ -45,7 +45,7 @@ type defragCopy struct {
 
 // newDefragCopy creates a defragCopy and registers it to receive every later flush.
 func (b *Backend) newDefragCopy() (*defragCopy, error) {
-	if err := b.o.checkFreeSpace(b.SizeInUse(), 0); err != nil {
+	if err := b.o.requestFreeSpace(b.SizeInUse(), 0); err != nil {
 		return nil, err
 	}
 	t := &defragCopy{b: b, path: scratchPath(b.o.Path), swapped: make(chan error, 1), pacer: pace.New(b.reclaimLoad)}
@@ -158,7 +158,7 @@ func (t *defragCopy) chunk(ctx context.Context, p *progress, sync func() error, 
 		t.unsyncedBytes = 0
 	}
 	if p.chunks%copySpaceCheckEvery == 0 {
-		if err := t.b.o.checkFreeSpace(p.totalBytes, p.copied.Load()); err != nil {
+		if err := t.b.o.requestFreeSpace(p.totalBytes, p.copied.Load()); err != nil {
 			return err
 		}
 	}

@@ -81,6 +81,7 @@ func (b *Backend) flush() bool {
 	if !b.awaitLog(j) {
 		return false
 	}
+	b.requireFlushSpace()
 	grow := b.prepareGrowth(j)
 	if b.beforeWrite != nil {
 		b.beforeWrite()

@@ -46,6 +46,9 @@ func (o Options) withFileDefaults() Options {
 	if o.SyncDir == nil {
 		o.SyncDir = vfs.OS().SyncDir
 	}
+	if o.Transfers == nil {
+		o.Transfers = new(Transfers)
+	}
 	if o.FreeBytes == nil {
 		o.FreeBytes = vfs.FreeBytes
 	}

@@ -36,10 +36,23 @@ func (o Options) checkFreeSpace(size, copied int64) error {
 	if err != nil {
 		return fmt.Errorf("get the free disk space: %w", err)
 	}
-	if need := max(size-copied, 0) + min(size/reserveDivisor, maxReserveBytes); free < need {
+	if need := copyNeeds(size, copied); free < need {
 		return fmt.Errorf("%w: %d MiB are needed, %d MiB are free", errNoSpace, need>>20, free>>20)
 	}
 	return nil
+}
+
+// copyNeeds returns the free space that the remainder of a copy needs.
+func copyNeeds(size, copied int64) int64 {
+	return max(size-copied, 0) + min(size/reserveDivisor, maxReserveBytes)
+}
+
+// requestFreeSpace is checkFreeSpace for a copy to which dispensable files give way.
+func (o Options) requestFreeSpace(size, copied int64) error {
+	if o.RequestSpace != nil {
+		o.RequestSpace(copyNeeds(size, copied))
+	}
+	return o.checkFreeSpace(size, copied)
 }
 
 // scratchPath returns a unique ScratchPath.

@@ -30,7 +30,7 @@ import (
 //
 // The copy has checksums, and Read returns a damage.Error instead of a page that fails its own.
 //
-// Read and Close must be called from one goroutine.
+// Read must be called from one goroutine. A member that needs the disk space ends the snapshot; see Held.
 type Snapshot struct {
 	b            *Backend
 	opened       time.Time
@@ -53,7 +53,7 @@ type Snapshot struct {
 	spillOffset int64
 	download    bool  // see MarkDownload
 	counted     bool  // in Backend.spilledDownloads
-	err         error // set if the spill or Get failed
+	err         error // set if the spill or Get failed, and by Held.Release
 	closed      bool
 }
 
@@ -95,6 +95,7 @@ func (b *Backend) snapshotOf(v *View) (*Snapshot, error) {
 		b.spillSnapshots(math.MaxInt64) // a remap or a swap began after the view was opened, and waits for it
 	}
 	b.mu.Unlock()
+	b.o.Transfers.add(s)
 	return s, nil
 }
 
@@ -123,7 +124,7 @@ func (s *Snapshot) Get(bucket Bucket, key []byte) []byte {
 	if s.err = cmp.Or(s.err, s.b.checked(err)); !bytes.Equal(found, key) {
 		return nil
 	}
-	return value
+	return bytes.Clone(value) // the pages may be released at any time
 }
 
 // Read implements io.Reader: a whole database file.
@@ -140,10 +141,10 @@ func (s *Snapshot) read(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.closed:
-		return 0, os.ErrClosed
 	case s.err != nil:
 		return 0, s.err
+	case s.closed:
+		return 0, os.ErrClosed
 	case s.at == s.size:
 		return 0, io.EOF
 	}
@@ -170,15 +171,17 @@ func (s *Snapshot) Close() error {
 	s.end.Do(func() {
 		s.b.o.Meter.Snapshot.Since(s.opened)
 		s.task.End()
+		s.b.o.Transfers.remove(s)
 		s.spillOnce.Do(func() {}) // prevents a spill from starting
 		s.mu.Lock()
-		defer s.mu.Unlock()
 		s.closed = true
 		s.uncount()
-		if s.spillFile != nil {
-			err = s.b.removeUnnamed(s.spillFile)
-		}
 		s.free()
+		spillFile := s.spillFile
+		s.mu.Unlock()
+		if spillFile != nil {
+			err = s.b.removeUnnamed(spillFile)
+		}
 	})
 	return err
 }
@@ -242,7 +245,7 @@ func (s *Snapshot) spill() {
 		}
 		return
 	}
-	s.spillFile, s.spillOffset, s.err = spillFile, from, err
+	s.spillFile, s.spillOffset, s.err = spillFile, from, cmp.Or(s.err, err)
 	if err != nil {
 		s.uncount()
 	}

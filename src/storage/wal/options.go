@@ -18,6 +18,8 @@ type Options struct {
 	SegmentBytes int64       // default: DefaultSegmentBytes
 	Logger       *zap.Logger // default: none
 	Meter        *Meter      // default: metrics are discarded
+	// RequireSpace, if set, frees that much space on the log's disk before a segment is allocated. It must not call the WAL.
+	RequireSpace func(bytes int64)
 }
 
 func (o Options) withDefaults() Options {

@@ -60,6 +60,9 @@ func exhausted(err error) bool {
 }
 
 func (p *preallocator) prepare(name string) spareFile {
+	if p.options.RequireSpace != nil {
+		p.options.RequireSpace(p.options.SegmentBytes)
+	}
 	f, err := vfs.Create(p.options.FS, name, filePerm)
 	if err != nil {
 		return spareFile{name: name, err: err, noSpace: exhausted(err)}

@@ -34,3 +34,10 @@ func existingPart(path string) string {
 	}
 	return path
 }
+
+// Same reports whether two paths are known to be on one file system.
+func Same(a, b string) bool {
+	deviceA, knownA := device(a)
+	deviceB, knownB := device(b)
+	return a == b || knownA && knownB && deviceA == deviceB
+}

@@ -17,3 +17,9 @@ func TestOf(t *testing.T) {
 	w.Expect(Of(link)).To(Equal("/proc"))
 	w.Expect(Of(link + "/missing")).To(Equal("/proc"))
 }
+
+func TestSame(t *testing.T) {
+	w := NewWithT(t)
+	w.Expect(Same(t.TempDir(), t.TempDir())).To(BeTrue())
+	w.Expect(Same(t.TempDir(), "/proc")).To(BeFalse())
+}

@@ -44,9 +44,12 @@ type Deps struct {
 	FS vfs.FS
 	// Loader may come from an earlier Store, whose database was repaired. nil creates one.
 	Loader *Loader
-	// PendingBytes, StallBytes and AwaitLog are passed to the backend.
+	// The next six fields are passed to the backend.
 	PendingBytes, StallBytes int64
 	AwaitLog                 func(index uint64) error
+	RequireSpace             func(bytes int64) bool
+	RequestSpace             func(bytes int64)
+	Transfers                *backend.Transfers
 	// InDoubt reports whether the data may be the only correct copy, or a wrong one. SetAside then moves the file before a snapshot replaces it.
 	InDoubt  func() bool
 	SetAside func(path string) error
@@ -111,6 +114,9 @@ func (s *Store) open(loaded *mvcc.Loaded) error {
 		PendingBytes:  s.PendingBytes,
 		StallBytes:    s.StallBytes,
 		AwaitLog:      s.AwaitLog,
+		RequireSpace:  s.RequireSpace,
+		RequestSpace:  s.RequestSpace,
+		Transfers:     s.Transfers,
 		FreelistArray: s.Config.Storage.FreelistType == "array",
 		NoSync:        s.Config.Storage.UnsafeNoFsync,
 		LocateDamage:  true,

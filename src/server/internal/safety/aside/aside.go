@@ -19,6 +19,7 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 
+	"quoin.dev/server/internal/disk/reserve"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/layout"
 )
@@ -206,6 +207,21 @@ func (s *Store) MakeRoom(bytes int64) error {
 		return fmt.Errorf("the repair needs %d free bytes in %s, but there are %d%s", bytes, dir, free, s.describeHeld())
 	}
 	return nil
+}
+
+// Dispensable lists the files of finished repairs that are not held, oldest first.
+func (s *Store) Dispensable() (list []reserve.File) {
+	for _, set := range s.sets() {
+		if paths, bytes := set.files(); len(paths) > 0 && set.finished() && !set.held {
+			release := func() error {
+				s.settling.Lock()
+				defer s.settling.Unlock()
+				return set.remove(paths)
+			}
+			list = append(list, reserve.File{What: "files that a repair has replaced", Path: set.Path, Bytes: bytes, Release: release})
+		}
+	}
+	return list
 }
 
 func (s *Store) limit() int64 {

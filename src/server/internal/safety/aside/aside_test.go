@@ -258,3 +258,16 @@ func TestMoveReportsARenameThatIsNotDurable(t *testing.T) {
 		NewWithT(t).Expect(set.Move(disk, path)).To(MatchError(errDisk), synced)
 	}
 }
+
+func TestOnlyFilesOfFinishedRepairsAreDispensable(t *testing.T) {
+	w, s := NewWithT(t), New(vfs.OS(), t.TempDir(), 3, zap.NewNop())
+	set, file := begin(w, s)
+	w.Expect(s.Dispensable()).To(BeEmpty())
+	w.Expect(set.Finish()).To(Succeed())
+	files := s.Dispensable()
+	w.Expect(files).To(HaveLen(1))
+	w.Expect(file).To(BeAnExistingFile())
+	w.Expect(files[0].Release()).To(Succeed())
+	w.Expect(file).NotTo(BeAnExistingFile())
+	w.Expect(s.Dispensable()).To(BeEmpty())
+}

@@ -50,6 +50,8 @@ type Repairer struct {
 	WALOptions wal.Options
 	// Timeout is the request timeout.
 	Timeout time.Duration
+	// RequestSpace, if set, frees that much space for a download.
+	RequestSpace func(bytes int64)
 	// Loader verifies a downloaded database. The next start should use it too.
 	Loader *store.Loader
 }
@@ -205,6 +207,9 @@ func (j *job) findSource(ctx context.Context) (reply, error) {
 		return reply{}, &delay{waitingFor: forSource, reason: errors.New(describe(replies))}
 	}
 	_ = j.FS.Remove(j.damage.DownloadPath()) // what a killed process has left takes space
+	if j.RequestSpace != nil {
+		j.RequestSpace(source.Bytes + reserveBytes)
+	}
 	if err := j.Aside.MakeRoom(source.Bytes + reserveBytes); err != nil {
 		return reply{}, &delay{waitingFor: forSpace, reason: err}
 	}
