@@ -13,6 +13,7 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
 	"quoin.dev/quoin/e2e/cluster"
 )
@@ -79,7 +80,8 @@ var _ = Describe("disk damage", func() {
 		Expect(probe(m, "/livez")()).To(says(http.StatusOK))
 		Expect(probe(m, "/health?serializable=true")()).To(says(http.StatusOK))
 		Expect(probe(m, "/metrics")()).To(says(http.StatusOK, `quoin_repair_phase{phase="waiting"} 1`, "etcd_server_has_leader 0"))
-		Expect(serving(m)()).To(BeFalse())
+		Expect(second(pb.NewKVClient(raw(m)).Range(within(time.Second), &pb.RangeRequest{Key: []byte("a")}))).To(
+			MatchError(ContainSubstring("waiting for connections")), "a gRPC client other than quoin's gets no connection")
 		Expect(second(connect(c, m).Put(within(time.Minute), "a", "1"))).To(MatchError(ContainSubstring(waiting)))
 		By("running quoinctl status")
 		for _, endpoint := range []string{m.ClientURL, c.Members[2].ClientURL} {

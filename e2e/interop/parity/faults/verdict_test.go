@@ -74,6 +74,9 @@ func (v *verdict) excess(subject counts) (found []string) {
 
 // limit returns the highest value that is no worse than the reference's.
 func (v *verdict) limit(m measure) int {
+	if v.reference == releasedName && m.kind == workload.List {
+		return math.MaxInt // 0.6.0 turned a streamed list away, which made Kubernetes give them up.
+	}
 	worst, reconnect := v.referenceWorst[m], time.Duration(0)
 	if v.endpoints == "balancer" && v.fault == longOutage {
 		reconnect = reconnectTolerance
@@ -93,9 +96,6 @@ func (v *verdict) limit(m measure) int {
 		return worst + int((durationTolerance + reconnect + redirects*v.roundTrip).Milliseconds())
 	case attempts:
 		endpoints, _ := strconv.Atoi(v.endpoints)
-		if v.restarts() { // A member that starts lets a renewal try four times a second.
-			worst += v.subjectWorst[measure{longestMS, m.kind}] / 250
-		}
 		return worst + 2*redirects*(max(endpoints, 1)+1) // A GetPut is two calls.
 	case streamsPerSecond:
 		return worst + streamTolerance
