@@ -33,7 +33,7 @@ func account(server *http.Server, b *budget.Budget) {
 		// An HTTP/1 connection covers its one request, but HTTP/2 allows any number.
 		if r.ProtoMajor == 2 && isPage(r) {
 			var hold budget.Hold // it never waits for its client, so it is never reset
-			if budget.ClientOf(r.Context()).Begin(&hold, budget.Stream, nil) != nil {
+			if budget.ClientOf(r.Context()).Begin(&hold, budget.Unary, nil) != nil {
 				http.Error(w, rpctypes.ErrTooManyRequests.Error(), http.StatusTooManyRequests)
 				return
 			}
@@ -54,5 +54,6 @@ func account(server *http.Server, b *budget.Budget) {
 // isPage reports whether a request is neither a gRPC call nor one of the JSON API. Their servers charge those.
 func isPage(r *http.Request) bool {
 	api := strings.HasPrefix(r.URL.Path, gateway.Path) || strings.HasPrefix(r.URL.Path, gateway.BetaPath)
-	return !api && !strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc")
+	service := strings.Contains(r.URL.Path, ".") && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc")
+	return !api && !service
 }

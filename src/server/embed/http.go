@@ -47,6 +47,6 @@ func (s *Server) redirectHTTP(api http.Handler, refusal func() error) http.Handl
 func (s *Server) metricsHandler() *http.ServeMux {
 	mux := http.NewServeMux()
 	probe.Register(mux, s.Member, &s.checks)
-	mux.Handle("/metrics", s.web.metrics)
+	mux.Handle("/metrics", scrape.InTurn(s.web.metrics)) // each kind of port has its own queue, so that clients cannot delay monitoring
 	return mux
 }

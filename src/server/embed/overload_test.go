@@ -198,9 +198,33 @@ func TestPausedWatchersShareTheirEvents(t *testing.T) {
 	for _, stream := range paused[:watchers/10] {
 		m.expectEvents(stream, start, puts)
 	}
-	m.Expect(m.stats().Reset).To(BeZero())
+	m.Expect(m.stats().ShortAt).To(BeZero())
 	m.Expect(conn.Close()).To(Succeed())
 	m.awaitUse(budget.WatchEvents, BeZero())
+}
+
+func TestPreviousValuesOfOneRevisionWaitForMemoryOrAreRefused(t *testing.T) {
+	m := startSmallMember(t)
+	kv, conn := pb.NewKVClient(m.connect()), m.connect()
+	first, second := m.watch(conn, 0), m.watch(conn, 0)
+	m.Expect(kv.DeleteRange(t.Context(), &pb.DeleteRangeRequest{Key: everything.Key, RangeEnd: everything.RangeEnd})).NotTo(BeNil())
+	m.Eventually(m.stats, "60s").Should(HaveField("Waiting", 1), "the memory holds one of the two responses")
+	events := make(chan int)
+	for _, stream := range []pb.Watch_WatchClient{first, second} {
+		go func() {
+			response, _ := stream.Recv()
+			events <- len(response.GetEvents())
+		}()
+	}
+	m.Expect([]int{<-events, <-events}).To(HaveEach(smallMemberKeys))
+
+	for i := range 70 {
+		m.Expect(kv.Put(t.Context(), &pb.PutRequest{Key: fmt.Appendf(nil, "k%03d", i), Value: make([]byte, 1_000_000)})).NotTo(BeNil())
+	}
+	stream := m.watch(m.connect(), 0)
+	m.Expect(conn.Close()).To(Succeed())
+	m.Expect(kv.DeleteRange(t.Context(), &pb.DeleteRangeRequest{Key: everything.Key, RangeEnd: everything.RangeEnd})).NotTo(BeNil())
+	m.Expect(stream.Recv()).Error().To(MatchError(ContainSubstring("the response exceeds the memory limit")))
 }
 
 // Fault 446.
@@ -223,6 +247,7 @@ func TestRequestIsChargedForWhatItDecodesTo(t *testing.T) {
 		w.Expect(socket.Write(t.Context(), websocket.MessageText, []byte(text))).To(Succeed())
 		_, response, err := socket.Read(t.Context())
 		w.Expect(string(response), err).To(ContainSubstring(want), "WebSocket")
+		w.Expect(strings.Contains(string(response), `"code":8`)).To(Equal(strings.Contains(want, "memory")))
 		_ = socket.CloseNow()
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/meter"
 
+	"quoin.dev/pkg/scrape"
 	"quoin.dev/server/config"
 	"quoin.dev/server/gate"
 	"quoin.dev/server/internal/safety/repair"
@@ -150,9 +151,9 @@ func (s *Server) openStandIn() error {
 	})
 	mux.Handle("/", s.redirectHTTP(refuse, reason))
 	probe.Register(mux, delayedMember{reason, &in.stalled}, &s.checks)
-	mux.Handle("/metrics", metrics.Handler(metrics.Options{
+	mux.Handle("/metrics", scrape.InTurn(metrics.Handler(metrics.Options{
 		Config: s.cfg, Calls: s.calls, Repairs: s.repairs, Checks: &s.checks, Certificates: s.certificates,
-	}))
+	})))
 	guarded, err := s.guardClientPort(mux)
 	if err != nil {
 		return fmt.Errorf("embed: %w", err)

@@ -11,6 +11,9 @@ import (
 // writeError responds with an error. Patroni 3.0 tells most errors apart by the field "error", which etcd 3.6 dropped. Without it,
 // Patroni does not recognize an expired lease, and hangs at its start if it has a password while authentication is disabled.
 func writeError(ctx context.Context, mux *runtime.ServeMux, m runtime.Marshaler, w http.ResponseWriter, r *http.Request, err error) {
+	if late, ok := r.Body.(*lateBody); ok && late.refusal != nil {
+		err = late.refusal
+	}
 	if fromPatroni(r) {
 		m = oldErrors{m}
 	}

@@ -51,17 +51,18 @@ func (g *Gateway) serveSocket(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 
+	streaming := g.streaming[r.URL.Path]
 	body, messages := io.Pipe()
 	defer func() { _ = body.Close() }()
 	go func() {
 		defer cancel()
-		messages.CloseWithError(receive(ctx, socket, messages, g.streaming[r.URL.Path]))
+		messages.CloseWithError(receive(ctx, socket, messages, streaming))
 	}()
 	lines := &socketWriter{ctx: ctx, socket: socket, header: http.Header{}}
 	callCtx, call := newCall(ctx)
 	defer call.cancel()
 	r = asRequest(r.WithContext(callCtx), socket.Subprotocol(), body)
-	if g.streaming[r.URL.Path] {
+	if streaming {
 		r.Body = &streamBody{body, call, relayOf(ctx)}
 	} else {
 		unread := *r
@@ -76,13 +77,14 @@ func (g *Gateway) serveSocket(w http.ResponseWriter, r *http.Request) {
 
 // lateBody reads ahead only once a handler wants the message, so that a wrong path is reported without one.
 type lateBody struct {
-	read func() (io.ReadCloser, error)
+	read    func() (io.ReadCloser, error)
+	refusal error // of the budget; the handler reports it as an invalid request
 }
 
 // Read implements io.Reader.
 func (b *lateBody) Read(p []byte) (int, error) {
 	body, err := b.read()
-	if err != nil {
+	if b.refusal = err; err != nil {
 		return 0, err
 	}
 	return body.Read(p)

@@ -24,7 +24,7 @@ type Lessor struct {
 	mu             sync.RWMutex // guards leases and the keys in them; held for lookups and copies only
 	leases         map[ID]*entry
 	digest         setsum.Sum // of leases
-	keyMemoryBytes int64      // the sum of entry.memoryBytes
+	keys, keyBytes int64      // the number of all attached keys, and the sum of their lengths
 
 	sorting sync.Mutex // guards entry.sorted among readers; it is taken after mu
 }
@@ -41,8 +41,6 @@ const (
 	leaseBytes       = 448
 	attachedKeyBytes = 56
 )
-
-func (e *entry) memoryBytes() int64 { return int64(len(e.keys))*attachedKeyBytes + e.keyBytes }
 
 // New returns a table without leases that persists into rows.
 func New(rows schema.Writer, o Options) *Lessor {
@@ -105,7 +103,7 @@ func (l *Lessor) Revoke(id ID) ([][]byte, error) {
 	}
 	delete(l.leases, id)
 	l.digest -= e.digest()
-	l.keyMemoryBytes -= e.memoryBytes()
+	l.keys, l.keyBytes = l.keys-int64(len(e.keys)), l.keyBytes-e.keyBytes
 	schema.DeleteLease(l.rows, int64(id))
 	l.clock.Revoked(id)
 	l.clock.meter.Revoked.Inc()
@@ -161,14 +159,22 @@ func (l *Lessor) Detach(id int64, key []byte) {
 // countKey records that e has one key more, one less, or the same. The caller holds mu.
 func (l *Lessor) countKey(e *entry, change, keyBytes int) {
 	e.keyBytes += int64(change * keyBytes)
-	l.keyMemoryBytes += int64(change * (attachedKeyBytes + keyBytes))
+	l.keyBytes += int64(change * keyBytes)
+	l.keys += int64(change)
 }
 
 // Bytes estimates the memory of all leases with their keys.
 func (l *Lessor) Bytes() int64 {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return int64(len(l.leases))*leaseBytes + l.keyMemoryBytes
+	return int64(len(l.leases))*leaseBytes + l.keys*attachedKeyBytes + l.keyBytes
+}
+
+// AllKeySize is the sum of KeySize over all leases.
+func (l *Lessor) AllKeySize() (keys, bytes int64) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return l.keys, l.keyBytes
 }
 
 // KeySize returns the number of keys of a lease, and the sum of their lengths; 0 for an unknown one.

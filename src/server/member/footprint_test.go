@@ -91,15 +91,18 @@ func TestDeletesAndLeasesAreRefusedIfTheirKeysCannotBeDeletedAtOnce(t *testing.T
 		for put(leased, 1) == nil {
 			leased++
 		}
-		w.Expect(leased * longKeyBytes).To(BeNumerically("~", memlimit.MinBytes/5, memlimit.MinBytes/20))
+		w.Expect(leased * longKeyBytes).To(BeNumerically("~", memlimit.MinBytes*15/100/2, longKeyBytes))
 		w.Expect(put(leased, 1)).To(MatchError(ContainSubstring("use another lease")))
-		w.Expect(put(leased, 0)).To(Succeed())
+		const keys = memlimit.MinBytes / 3 / longKeyBytes
+		for i := leased; i < keys; i++ {
+			w.Expect(put(i, 0)).To(Succeed())
+		}
 
 		all := &pb.DeleteRangeRequest{Key: []byte("k"), RangeEnd: []byte("l")}
 		inTxn := &pb.TxnRequest{Failure: []*pb.RequestOp{{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: all}}}}
 		w.Expect(propose(&pb.InternalRaftRequest{DeleteRange: all})).To(MatchError(ContainSubstring("delete smaller ranges")))
 		w.Expect(propose(&pb.InternalRaftRequest{Txn: inTxn})).To(MatchError(ContainSubstring("delete smaller ranges")))
-		w.Expect(propose(&pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{Key: all.Key, RangeEnd: longKey(leased / 2)}})).To(Succeed())
+		w.Expect(propose(&pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{Key: all.Key, RangeEnd: longKey(keys / 2)}})).To(Succeed())
 		w.Expect(propose(&pb.InternalRaftRequest{DeleteRange: all})).To(Succeed())
 	})
 }

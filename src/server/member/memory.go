@@ -21,11 +21,13 @@ func (m *Member) wireMemory(o Options) {
 	if !m.cfg.Features.Enabled(config.FeatureApplyBeforeSync) {
 		m.shares.StallBytes = 0
 	}
-	m.footprint = &footprint.Guard{Memory: o.Memory, TryView: func(f func(*apply.State)) {
-		m.store.TryView(func(s *apply.State, _ *backend.Backend) { f(s) })
-	}}
+	m.footprint = &footprint.Guard{
+		Memory:  o.Memory,
+		TryView: func(f func(*apply.State)) { m.store.TryView(func(s *apply.State, _ *backend.Backend) { f(s) }) },
+		Refused: func() { m.meter.Refused.Inc("memory") },
+	}
 	m.budget = budget.New(budget.Options{
-		LimitBytes: limit.Bytes, Gauge: o.Memory, Resident: m.resident, Logger: m.logger,
+		LimitBytes: limit.Bytes, MaxRequestBytes: int64(m.MaxRequestBytes()), Gauge: o.Memory, Resident: m.resident, Logger: m.logger,
 	})
 }
 

@@ -27,10 +27,6 @@ func (m *Member) ProposeFor(ctx context.Context, who auth.Identity, r *pb.Intern
 			return apply.Result{}, err
 		}
 	}
-	if err := m.footprint.Admit(ctx, r); err != nil {
-		m.Meter().Refused.Inc("memory")
-		return apply.Result{}, cmp.Or(m.Auth().Decide(who, r, m.Attached()), err)
-	}
 	if err := m.mixed.Admit(ctx, who, r); err != nil {
 		return apply.Result{}, err
 	}

@@ -198,6 +198,7 @@ func (m *Member) wireServices() {
 	m.access = &access.Guard{
 		Config: m.cfg, Users: m.store.Auth, Tokens: m.tokens, Passwords: auth.NewPasswords(int(m.cfg.Security.BcryptCost)),
 		Store: m.store, Reads: m.reads, Proposer: m.proposer, Dialect: m.proposer.Dialect, MaxCheapTokens: 1 << 16, // about 10 MB
+		Admit: m.footprint.Admit,
 	}
 	m.leases = &leasekeeper.Keeper{
 		ID: m.id, Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Node: m.node, Clock: m.store.Clock, Store: m.store,

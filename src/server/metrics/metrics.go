@@ -18,7 +18,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"quoin.dev/pkg/scrape"
 	"quoin.dev/server/audit"
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/limits/connlimit"
@@ -68,6 +67,5 @@ func Handler(o Options) http.Handler {
 	if o.Certificates != nil {
 		r.MustRegister(certificates(o.Certificates))
 	}
-	page := promhttp.HandlerFor(merge(r, o.Additional), promhttp.HandlerOpts{})
-	return scrape.InTurn(promhttp.InstrumentMetricHandler(r, page))
+	return promhttp.InstrumentMetricHandler(r, promhttp.HandlerFor(merge(r, o.Additional), promhttp.HandlerOpts{}))
 }

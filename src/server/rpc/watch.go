@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -58,7 +59,7 @@ func (s *watchServer) Watch(client grpc.BidiStreamingServer[pb.WatchRequest, pb.
 		if err == nil {
 			err = s.m.ServesKeys() // ctx is canceled a little later
 		} else if !errors.Is(err, errLoginRevoked) {
-			err = context.Cause(ctx)
+			err = cmp.Or(context.Cause(ctx), err)
 		}
 		if err == nil {
 			begun := time.Since(opened)

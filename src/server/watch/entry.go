@@ -72,39 +72,83 @@ func (e *entry) free() {
 	entryPool.Put(e)
 }
 
-// reply builds the Reply for a dequeued entry. Previous values come from the store. While that is being replaced, reply returns a
-// channel to wait for instead. Their size is not known in advance, so a reply with them may hold only the next few revisions.
-func (h *Hub) reply(e *entry) (_ Reply, wait <-chan struct{}) {
+// The size of the previous values in a reply is not known in advance.
+const (
+	// sharedPrevBytes is the size from which a reply shares their charge with other streams.
+	sharedPrevBytes = 4 << 10
+	// unreservedPrevBytes is how much of them a reply may have without a reservation. Only one revision can have more.
+	unreservedPrevBytes = 8 << 20
+)
+
+// obstacle is why a reply cannot be built yet. The zero value is none.
+type obstacle struct {
+	store <-chan struct{} // closed when there is a store again
+	bytes int             // the memory to reserve
+}
+
+// reply builds the Reply for a dequeued entry. Previous values come from the store, and a reply with them may hold only the next few
+// revisions. reservedBytes is what an earlier obstacle has asked for.
+func (s *Stream) reply(e *entry, reservedBytes int) (Reply, obstacle) {
 	if e.control != nil {
-		return *e.control, nil
+		return *e.control, obstacle{}
 	}
 	r := Reply{ID: e.w.id, Revision: e.revision, Fragment: e.w.fragment}
-	if e.w.prevKV {
-		h.storeMu.RLock()
-		defer h.storeMu.RUnlock()
-		if h.reattached != nil {
-			return Reply{}, h.reattached
-		}
-	} else if len(e.events) == 1 {
+	switch {
+	case e.w.prevKV:
+		return s.addWithPrev(r, e, reservedBytes)
+	case len(e.events) == 1:
 		r.Frames = e.events[0].alone[:]
-		return r, nil
+	default:
+		r.Frames = make([][]byte, len(e.events))
+		for i, ev := range e.events {
+			r.Frames[i] = ev.frame
+		}
 	}
-	events, prevBytes := e.events[e.replied:], 0
+	return r, obstacle{}
+}
+
+func (s *Stream) addWithPrev(r Reply, e *entry, reservedBytes int) (Reply, obstacle) {
+	h := s.hub
+	h.storeMu.RLock()
+	defer h.storeMu.RUnlock()
+	if h.reattached != nil {
+		return Reply{}, obstacle{store: h.reattached}
+	}
+	events, prevBytes, builtBytes := e.events[e.replied:], 0, 0
+	mostBytes := max(reservedBytes, unreservedPrevBytes)
+	var shared []*budget.Shared
 	r.Frames = make([][]byte, 0, len(events))
 	for i, ev := range events {
-		frame := ev.frame
-		if e.w.prevKV {
-			if prevBytes > 0 && ev.Revision != events[i-1].Revision &&
-				(prevBytes >= 2*replyBytes || !e.w.stream.hold.HasRoom(int64(e.bytes+prevBytes))) {
-				r.Revision = events[i-1].Revision
-				break
-			}
-			if frame = ev.frameWithPrev(h.store, events[:i]); frame == nil {
-				return Reply{}, make(chan struct{}) // the member is about to end the stream, and the client resumes elsewhere
-			}
-			prevBytes += len(frame) - len(ev.frame)
+		if prevBytes > 0 && ev.Revision != events[i-1].Revision &&
+			(prevBytes >= 2*replyBytes || !s.hold.HasRoom(int64(e.bytes+prevBytes))) {
+			r.Revision = events[i-1].Revision
+			break
 		}
-		r.Frames = append(r.Frames, frame)
+		if ev.created {
+			r.Frames = append(r.Frames, ev.frame)
+			continue
+		}
+		p := h.prevs.frameOf(ev, h.store, events[:i])
+		if p == nil {
+			return Reply{}, obstacle{store: make(chan struct{})} // the member is about to end the stream, and the client resumes elsewhere
+		}
+		prevBytes += len(p.frame) - len(ev.frame)
+		if builtBytes += len(p.frame); builtBytes > mostBytes {
+			continue // only measures the rest
+		}
+		r.Frames = append(r.Frames, p.frame)
+		if builtBytes > sharedPrevBytes && len(p.frame) > CopiedBytes {
+			shared = append(shared, &p.memory)
+		}
 	}
-	return r, nil
+	if builtBytes > mostBytes {
+		return Reply{}, obstacle{bytes: builtBytes}
+	}
+	if len(shared) > 0 && reservedBytes == 0 && s.hold != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.hold.Share(shared)
+		s.sharing = true
+	}
+	return r, obstacle{}
 }

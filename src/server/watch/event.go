@@ -2,12 +2,11 @@ package watch
 
 import (
 	"bytes"
-	"context"
 	"sync"
+	"sync/atomic"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"quoin.dev/pkg/damage"
 	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/storage/mvcc"
 )
@@ -35,10 +34,10 @@ type Event struct {
 	frame   []byte    // encoded as a field of a WatchResponse
 	alone   [1][]byte // holds frame: the Frames of every reply that has only this event
 
-	memory budget.Shared // of both frames
+	memory budget.Shared // of frame
 
-	prev     sync.Once
-	withPrev []byte // the frame with the previous value, built on first use
+	building sync.Mutex                // makes the watchers that need withPrev wait for the first
+	withPrev atomic.Pointer[prevFrame] // nil unless a prevCache has it
 }
 
 // newEvent encodes a change.
@@ -60,7 +59,7 @@ func newEvent(c *mvcc.Change) *Event {
 	if at := bytes.Index(e.frame, c.Key); at >= 0 {
 		e.Key = e.frame[at:][:len(c.Key)] // c.Key would keep the whole row in memory
 	}
-	e.memory.Grow(len(e.frame))
+	e.memory.Bytes = int64(len(e.frame))
 	return e
 }
 
@@ -77,46 +76,4 @@ func frameOf(parts ...[]byte) []byte {
 		frame = append(frame, p...)
 	}
 	return frame
-}
-
-// frameWithPrev returns the frame with the key's previous value, if there is one and it is not compacted. It returns nil if that
-// value is damaged. earlier holds the events that a watcher gets just before this one.
-func (e *Event) frameWithPrev(store *mvcc.Store, earlier []*Event) []byte {
-	if e.created {
-		return e.frame
-	}
-	e.prev.Do(func() {
-		if n := len(earlier); n > 0 && e.replaces(earlier[n-1]) && e.Revision > store.CompactRevision() {
-			e.setPrev(payload(payload(earlier[n-1].frame))) // a put has no other field than its key-value
-			return
-		}
-		e.withPrev = e.frame
-		_, err := store.Range(context.Background(), e.Key, nil, mvcc.RangeOptions{Revision: e.Revision - 1}, func(prev []byte) error {
-			e.setPrev(prev)
-			return nil
-		})
-		if damage.As(err) != nil {
-			e.withPrev = nil
-		}
-	})
-	return e.withPrev
-}
-
-// replaces reports whether a watcher's previous event has the previous value. That spares the replay of a busy key most of its reads.
-func (e *Event) replaces(previous *Event) bool {
-	return !previous.Delete && previous.Revision < e.Revision && string(previous.Key) == string(e.Key)
-}
-
-func (e *Event) setPrev(kv []byte) {
-	var space [16]byte
-	head := protowire.AppendTag(space[:0], eventPrevKVField, protowire.BytesType)
-	e.withPrev = frameOf(payload(e.frame), protowire.AppendVarint(head, uint64(len(kv))), kv)
-	e.memory.Grow(len(e.withPrev))
-}
-
-// payload returns the content of a length-delimited field.
-func payload(field []byte) []byte {
-	_, _, tag := protowire.ConsumeTag(field)
-	content, _ := protowire.ConsumeBytes(field[tag:])
-	return content
 }

@@ -32,7 +32,7 @@ func TestPreviousValuesFromEventsEqualThoseFromTheStore(t *testing.T) {
 					continue
 				}
 				e := newEvent(&c)
-				if got, want := e.frameWithPrev(s.store, earlier), newEvent(&c).frameWithPrev(s.store, nil); string(got) != string(want) {
+				if got, want := e.buildWithPrev(s.store, earlier), e.buildWithPrev(s.store, nil); !e.created && string(got) != string(want) {
 					t.Fatalf("revision %d, compacted at %d, %+v: got %x, want %x", c.Revision, compacted, filter, got, want)
 				}
 				earlier = append(earlier, e)

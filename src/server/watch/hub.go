@@ -67,6 +67,7 @@ type Hub struct {
 	store      *mvcc.Store   // nil between Detach and Attach
 	reattached chan struct{} // made by Detach, closed by Attach; storeMu guards it
 
+	prevs            prevCache
 	inbox            inbox
 	streams          atomic.Int64 // number of open streams
 	starved          atomic.Bool  // a stream waits for memory of the budget

@@ -195,7 +195,7 @@ func (s *bench) silent(stream *Stream) {
 	s.t.Helper()
 	s.settle()
 	if e := stream.pop(); e != nil {
-		r, _ := s.hub.reply(e)
+		r, _ := stream.reply(e, 0)
 		s.t.Fatalf("expected nothing, got %+v", r)
 	}
 }

@@ -13,15 +13,16 @@ import (
 func TestPreviousValuesWaitForTheStore(t *testing.T) {
 	h, e := new(Hub), &entry{w: &Watcher{prevKV: true}}
 	h.Detach()
-	_, wait := h.reply(e)
+	stream := &Stream{hub: h}
+	_, o := stream.reply(e, 0)
 	h.Detach() // has no effect
 	h.Attach(new(mvcc.Store))
 	select {
-	case <-wait:
+	case <-o.store:
 	default:
 		t.Fatal("the reply did not wait, or Attach did not wake it")
 	}
-	if _, wait := h.reply(e); wait != nil {
+	if _, o := stream.reply(e, 0); o.store != nil {
 		t.Error("the reply waits although there is a store")
 	}
 }
@@ -37,7 +38,7 @@ func TestPreviousValuesAreNotReadAfterClose(t *testing.T) {
 	s.settle()
 
 	s.hub.Close()
-	if r, wait := s.hub.reply(stream.pop()); wait == nil {
+	if r, o := stream.reply(stream.pop(), 0); o.store == nil {
 		t.Errorf("the closed hub read the store, and replied with %d events", len(r.Frames))
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 )
 
-// Memory limits for changes that are not dispatched yet (inbox) and for dispatched ones (recent). A recent change takes up to four
-// times its size: it keeps its encoded events, with and without the previous value.
+// Memory limits for changes that are not dispatched yet (inbox) and for dispatched ones (recent). A recent change takes twice
+// its size, because it keeps its encoded event.
 const (
 	inboxBytes    = 64 << 20
 	recentBytes   = 1 << 20

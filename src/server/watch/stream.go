@@ -2,8 +2,12 @@ package watch
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"quoin.dev/server/internal/limits/budget"
 )
@@ -28,6 +32,9 @@ const (
 
 // CopiedBytes is the size up to which an event is cheaper to copy into each response than to share. Those count for each stream.
 const CopiedBytes = 256
+
+// errBusy has the code after which clients resume their watches.
+var errBusy = status.Error(codes.Unavailable, status.Convert(budget.ErrBusy).Message())
 
 // Reply is one watch response.
 type Reply struct {
@@ -78,12 +85,10 @@ type Stream struct {
 func (s *Stream) ChargeTo(h *budget.Hold) { s.hold = h }
 
 // Next blocks until there is a reply or ctx is done. On each tick it queues progress notifications for idle watchers. Only one
-// goroutine may call it. It also fails if the guard does.
+// goroutine may call it. It also fails if the guard does, or if the budget refuses the previous values of one revision.
 func (s *Stream) Next(ctx context.Context, tick <-chan time.Time) (Reply, error) {
-	for {
-		if s.rest == nil {
-			s.rest = s.pop()
-		}
+	for reservedBytes := 0; ; {
+		s.advance()
 		if err := s.enforce(); err != nil {
 			return Reply{}, err
 		}
@@ -93,13 +98,13 @@ func (s *Stream) Next(ctx context.Context, tick <-chan time.Time) (Reply, error)
 			continue
 		}
 		if e := s.rest; e != nil {
-			r, wait := s.hub.reply(e)
-			for ; wait != nil; r, wait = s.hub.reply(e) {
-				select {
-				case <-wait:
-				case <-ctx.Done():
-					return Reply{}, ctx.Err()
+			r, o := s.reply(e, reservedBytes)
+			if o != (obstacle{}) {
+				if err := s.overcome(ctx, o); err != nil {
+					return Reply{}, err
 				}
+				reservedBytes = max(reservedBytes, o.bytes)
+				continue
 			}
 			s.hub.meter.Events.Add(uint64(len(r.Frames)))
 			if e.replied += len(r.Frames); e.replied == len(e.events) {
@@ -118,6 +123,36 @@ func (s *Stream) Next(ctx context.Context, tick <-chan time.Time) (Reply, error)
 		case <-ctx.Done():
 			return Reply{}, ctx.Err()
 		}
+	}
+}
+
+// advance ends the previous reply, and dequeues an entry unless one is partly returned.
+func (s *Stream) advance() {
+	if s.rest == nil {
+		s.rest = s.pop()
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.rest.replied > 0 {
+		s.handedOver()
+	}
+}
+
+// overcome waits until a reply can be built.
+func (s *Stream) overcome(ctx context.Context, o obstacle) error {
+	if o.bytes > 0 {
+		err := s.hold.Reserve(ctx, int64(o.bytes))
+		if errors.Is(err, budget.ErrBusy) {
+			return errBusy
+		}
+		return err
+	}
+	select {
+	case <-o.store:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 }
 

@@ -90,7 +90,7 @@ func TestPreviousValuesSplitAReplyBetweenRevisions(t *testing.T) {
 		stream, m := s.chargedStream()
 		events, withPrev := eventsAt(1, 2, 3, 4, 5, 5, 6), make([]byte, 1+replyBytes)
 		for _, e := range events {
-			e.prev.Do(func() { e.withPrev = withPrev })
+			e.withPrev.Store(&prevFrame{frame: withPrev})
 		}
 		stream.offer(&Watcher{stream: stream, prevKV: true}, 9, events)
 		if short {

@@ -21,6 +21,7 @@ package budget
 
 import (
 	"cmp"
+	"math"
 	"net"
 	"runtime"
 	"sync"
@@ -85,6 +86,8 @@ const (
 	processBytes = 16 << 20
 	// requestCopies is how often a request is in memory at its peak: as frames, decoded, as a log entry and as a row.
 	requestCopies = 4
+	// encodingFactor times Options.MaxRequestBytes covers such a request with its envelope, also as JSON.
+	encodingFactor = 3
 )
 
 const (
@@ -104,6 +107,8 @@ const (
 type Options struct {
 	// LimitBytes is the memory that the whole process may use, until SetLimit. Windows and the bounds of small work keep this scale.
 	LimitBytes int64
+	// MaxRequestBytes is the size of a request that must be able to run alone, however little memory is free.
+	MaxRequestBytes int64
 	// Gauge admits streams and watchers. Its owner changes its limit. nil is a new one for LimitBytes.
 	Gauge *memlimit.Gauge
 	// Resident returns the memory that grows with the data, such as the key index. It is called once a second and must not block.
@@ -293,7 +298,8 @@ func (b *Budget) allowsLarge(u Use, bytes int64) bool {
 	case b.used[u] > 0:
 		return b.within(u, bytes, b.max[u], b.waitAt)
 	case u == LargeRequests:
-		return true // --max-request-bytes has bounded it
+		largest := max(b.max[u], b.o.MaxRequestBytes*encodingFactor*requestCopies)
+		return bytes <= largest || b.within(u, bytes, math.MaxInt64, b.refuseAt)
 	}
 	return b.within(u, bytes, b.max[u], b.refuseAt)
 }
@@ -317,7 +323,7 @@ func (b *Budget) grant(q *queue, u Use) {
 		case b.allowsNext(u, w.bytes):
 			b.add(w.flow.client, u, w.bytes)
 			q.serve(nil)
-		case b.used[u] > 0 || b.waitsForEvents(w.bytes):
+		case b.used[u] > 0 || b.fitsOnceSent(w.bytes):
 			return
 		default: // nothing that it could wait for is certain to end
 			q.serve(b.refuse())
@@ -325,10 +331,10 @@ func (b *Budget) grant(q *queue, u Use) {
 	}
 }
 
-// waitsForEvents reports whether bytes more would fit without the watch events. Those are sent, or their streams are reset.
-func (b *Budget) waitsForEvents(bytes int64) bool {
+// fitsOnceSent reports whether bytes more lack only the memory of events and responses. Those are sent, or their calls are reset.
+func (b *Budget) fitsOnceSent(bytes int64) bool {
 	excess := b.total + bytes - b.refuseAt
-	return excess > 0 && excess <= b.used[WatchEvents]
+	return excess > 0 && excess <= b.used[WatchEvents]+b.used[LargeResponses]
 }
 
 func (b *Budget) refuse() error {

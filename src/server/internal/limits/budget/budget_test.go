@@ -186,7 +186,7 @@ func TestLargeRequestsWaitAndTheQueueIsBounded(t *testing.T) {
 }
 
 func TestLargestRequestPassesOnTheSmallestMember(t *testing.T) {
-	call := begin(t, New(Options{LimitBytes: 64 * mib}).NewClient(nil), Unary)
+	call := begin(t, New(Options{LimitBytes: 64 * mib, MaxRequestBytes: 10 * mib}).NewClient(nil), Unary)
 	NewWithT(t).Expect(call.Admit(t.Context(), 10*mib)).To(Succeed())
 }
 

@@ -3,18 +3,13 @@ package budget
 import (
 	"math"
 	"slices"
-	"sync/atomic"
 )
 
 // Shared is an encoded watch event. It is charged once, while any stream has it queued or is sending it.
 type Shared struct {
-	bytes atomic.Int64
-	// Budget.mu guards the rest. charged is 0 without holders.
-	holders, charged int64
+	Bytes   int64 // must not change once a stream holds it
+	holders int64 // Budget.mu guards it
 }
-
-// Grow adds to the size. An event that is held is charged for that when a stream sends it.
-func (s *Shared) Grow(bytes int) { s.bytes.Add(int64(bytes)) }
 
 // Events is the memory of the events of one queued reply. The zero value has none.
 type Events struct {
@@ -75,8 +70,9 @@ func (h *Hold) Queue(e *Events, bytes int64, shared []*Shared, live bool) bool {
 	defer b.mu.Unlock()
 	sharedBytes := int64(0)
 	for _, s := range shared {
-		size := s.bytes.Load()
-		sharedBytes, newBytes = sharedBytes+size, newBytes+size-s.charged
+		if sharedBytes += s.Bytes; s.holders == 0 {
+			newBytes += s.Bytes
+		}
 	}
 	ownBytes = max(ownBytes-sharedBytes, 1) // a stream with any event has a backlog
 	lacking := max(h.lacking()+ownBytes, 0)
@@ -121,7 +117,7 @@ func (h *Hold) Dequeue(e *Events) (shares bool) {
 	defer h.mu.Unlock()
 	h.queued, h.queuedShared = h.queued-e.ownBytes, h.queuedShared-e.sharedBytes
 	if shares = len(e.shared) > 0; shares {
-		h.sending = append(h.sending, sendingEvents{shared: e.shared, position: notHandedOver})
+		h.addSending(e.shared, e.sharedBytes)
 	}
 	*e = Events{}
 	return shares
@@ -137,21 +133,26 @@ func (h *Hold) HandedOver() {
 	h.releaseSent()
 }
 
-// measureSending charges what the dequeued events have grown by, so that the message need not be charged for them. It requires mu.
-func (h *Hold) measureSending() {
-	last := len(h.sending) - 1
-	if last < 0 || h.sending[last].position != notHandedOver {
+// Share charges events that exist already and are about to be sent, regardless of the limits. The caller must then call HandedOver.
+func (h *Hold) Share(shared []*Shared) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.copies > 1 {
 		return
 	}
-	b, e := h.client.b, &h.sending[last]
+	b, bytes := h.client.b, int64(0)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	h.sendingShared, e.bytes = h.sendingShared-e.bytes, 0
-	for _, s := range e.shared {
-		b.share(s, 0)
-		e.bytes += s.charged
+	for _, s := range shared {
+		b.share(s, 1)
+		bytes += s.Bytes
 	}
-	h.sendingShared += e.bytes
+	h.addSending(shared, bytes)
+}
+
+// addSending requires mu.
+func (h *Hold) addSending(shared []*Shared, bytes int64) {
+	h.sending, h.sendingShared = append(h.sending, sendingEvents{shared, bytes, notHandedOver}), h.sendingShared+bytes
 }
 
 // releaseSent gives up the shared events that are sent, or all if the hold is released. It requires mu.
@@ -167,13 +168,11 @@ func (h *Hold) releaseSent() {
 	}
 }
 
-// share changes the number of holders of an event, and charges its current size while it has any. It requires mu.
-func (b *Budget) share(s *Shared, holders int64) {
-	bytes := int64(0)
-	if s.holders += holders; s.holders > 0 {
-		bytes = s.bytes.Load()
+// share adds a holder of an event, or removes one if n is -1. It requires mu.
+func (b *Budget) share(s *Shared, n int64) {
+	if s.holders == 0 || s.holders+n == 0 {
+		b.used[WatchEvents] += n * s.Bytes
+		b.total += n * s.Bytes
 	}
-	b.used[WatchEvents] += bytes - s.charged
-	b.total += bytes - s.charged
-	s.charged = bytes
+	s.holders += n
 }

@@ -11,16 +11,12 @@ import (
 // queue queues events that no other stream shares.
 func (c *testCall) queue(bytes int64, live bool) bool { return c.Queue(new(Events), bytes, nil, live) }
 
-func newShared(bytes int) *Shared {
-	s := new(Shared)
-	s.Grow(bytes)
-	return s
-}
+func newShared(bytes int64) *Shared { return &Shared{Bytes: bytes} }
 
 // send queues a live event and hands it to the transport. It reports whether the event is granted.
 func (c *testCall) send(s *Shared) bool {
 	var e Events
-	bytes := s.bytes.Load()
+	bytes := s.Bytes
 	if !c.Queue(&e, bytes, []*Shared{s}, true) {
 		return false
 	}
@@ -72,9 +68,10 @@ func TestPreviousValueOfASharedEventCountsOnce(t *testing.T) {
 	for i, call := range watchers {
 		w.Expect(call.Queue(&queued[i], mib, []*Shared{event}, true)).To(BeTrue())
 	}
-	event.Grow(2 * mib)
+	withPrevious := newShared(2 * mib)
 	for i, call := range watchers {
 		call.Dequeue(&queued[i])
+		call.Share([]*Shared{withPrevious})
 		call.Sending(2*mib, 0)
 	}
 	w.Expect(eventBytes(b)).To(BeEquivalentTo(3 * mib))

@@ -232,6 +232,9 @@ func (h *Hold) wait(ctx context.Context, q *queue, bytes, arrivedBytes int64) er
 	// The call no longer counts against the small requests of its client.
 	h.set(&h.call, QueuedRequests, k.bytes+arrivedBytes)
 	w := q.add(h.client, bytes)
+	if q == &b.requests && h.request.use == LargeRequests {
+		q.promote(w) // it has been read; otherwise the requests behind it would all be read too before any ends
+	}
 	b.counts.Queued++
 	b.unlock()
 	h.mu.Unlock()

@@ -51,6 +51,12 @@ func (q *queue) add(c *Client, bytes int64) *waiter {
 	return w
 }
 
+// promote moves a waiter ahead of all that have not been promoted.
+func (q *queue) promote(w *waiter) {
+	w.tag = q.clock - 1
+	heap.Fix(&q.waiters, w.index)
+}
+
 // first returns the waiter that is next, or nil.
 func (q *queue) first() *waiter {
 	if len(q.waiters) == 0 {
@@ -62,7 +68,7 @@ func (q *queue) first() *waiter {
 // serve removes the first waiter and tells it the outcome.
 func (q *queue) serve(outcome error) {
 	w := q.first()
-	q.clock = w.tag
+	q.clock = max(q.clock, w.tag)
 	q.remove(w)
 	w.outcome = outcome
 	close(w.served)

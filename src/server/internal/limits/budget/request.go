@@ -50,6 +50,9 @@ func (h *Hold) buffer(bytes int64) bool {
 func (h *Hold) Admit(ctx context.Context, sizeBytes int64) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.request.use == LargeRequests {
+		h.change(&h.request, SmallRequests, 0) // the next request takes its place at the back of the queue
+	}
 	return h.admit(ctx, sizeBytes, func() int64 { return min(sizeBytes, int64(h.client.b.WindowBytes())) })
 }
 

@@ -2,6 +2,7 @@ package budget
 
 import (
 	"context"
+	"errors"
 	"io"
 	"sync/atomic"
 	"testing"
@@ -113,5 +114,41 @@ func TestRequestIsChargedForWhatItDecodesTo(t *testing.T) {
 
 		_, result = decode(120 * mib)
 		w.Expect(result).To(Receive(MatchError(ContainSubstring("the request exceeds the memory limit"))))
+	})
+}
+
+func TestRequestsThatWaitAgainAreNotAllReadFirst(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *WithT, b *Budget) {
+		const requests = 1000
+		var read, mostRead atomic.Int64
+		results := make(chan error, requests)
+		for range requests {
+			call := begin(t, b.NewClient(nil), Unary)
+			go func() {
+				defer call.End()
+				err := call.Admit(t.Context(), mib)
+				mostRead.Store(max(mostRead.Load(), read.Add(1)))
+				time.Sleep(time.Millisecond)
+				err = errors.Join(err, call.Decode(t.Context(), mib, mib/2, func() int64 { return mib }))
+				time.Sleep(time.Millisecond)
+				read.Add(-1)
+				results <- err
+			}()
+		}
+		for range requests {
+			w.Expect(<-results).To(Succeed())
+		}
+		w.Expect(mostRead.Load()).To(BeNumerically("<", requests/10))
+	})
+}
+
+func TestHugeTransactionWaitsForMemoryThatOthersHold(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *WithT, b *Budget) {
+		response, result := unread(t, b.NewClient(nil), 450*mib), make(chan error, 1)
+		go func() { result <- begin(t, b.NewClient(nil), Unary).Decode(t.Context(), mib, 100*mib, nil) }()
+		synctest.Wait()
+		w.Expect(result).NotTo(Receive())
+		response.Release()
+		w.Expect(<-result).To(Succeed())
 	})
 }

@@ -117,7 +117,6 @@ func (h *Hold) Sending(bytes, pieceBytes int64) {
 		h.stall.restart(pieceBytes)
 	}
 	h.built, h.reserved, h.unsent = 0, 0, h.unsent+bytes*h.copies
-	h.measureSending()
 	switch lacking := h.lacking(); {
 	case lacking <= 0:
 		h.trim()

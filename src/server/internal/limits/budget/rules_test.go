@@ -75,7 +75,7 @@ func TestCallsAreAdmittedUntilTheMemoryIsFull(t *testing.T) {
 }
 
 func TestIdleConnectionsStarveNoUse(t *testing.T) {
-	b, w := New(Options{LimitBytes: 128 * mib, Resident: func() int64 { return 100 * mib }}), NewWithT(t)
+	b, w := New(Options{LimitBytes: 128 * mib, MaxRequestBytes: 10 * mib, Resident: func() int64 { return 100 * mib }}), NewWithT(t)
 	b.sweep(time.Now())
 	b.AddConnections(int(b.refuseAt/ConnectionBytes) + 1)
 	c := b.NewClient(nil)

@@ -46,6 +46,8 @@ type Guard struct {
 	Proposer Proposer
 	// MaxCheapTokens is how many stored tokens logins may create without bcrypt. Beyond it, bcrypt bounds their rate and so their memory, as in etcd.
 	MaxCheapTokens int
+	// Admit, if set, may refuse a request once its user is known to be allowed it.
+	Admit func(context.Context, *pb.InternalRaftRequest) error
 }
 
 // Identify returns the sender of a request. The identity is empty without credentials, or while authentication is disabled.
@@ -108,6 +110,11 @@ func (g *Guard) ProposeFor(ctx context.Context, who auth.Identity, r *pb.Interna
 		if g.Users.View().Enabled() {
 			err := g.Permit(ctx, who, func(v *auth.View, who auth.Identity) error { return v.Decide(who, r, g) })
 			if err != nil {
+				return apply.Result{}, err
+			}
+		}
+		if g.Admit != nil {
+			if err := g.Admit(ctx, r); err != nil {
 				return apply.Result{}, err
 			}
 		}

@@ -8,6 +8,7 @@ package footprint
 import (
 	"context"
 	"math"
+	"slices"
 	"sync/atomic"
 
 	"google.golang.org/grpc/codes"
@@ -24,6 +25,7 @@ import (
 
 const (
 	// dataPercent of the memory is as far as the key index and the leases may grow, and deletePercent how far a delete may take them.
+	// Nothing can refuse the expiry of a lease, so its keys must fit into the difference.
 	dataPercent, deletePercent = 65, 80
 	// deletedKeyBytes is what deleting a key takes until it is flushed, besides two copies of the key.
 	deletedKeyBytes = 250
@@ -46,10 +48,13 @@ type Guard struct {
 	Memory *memlimit.Gauge
 	// TryView calls its argument with the state, unless a snapshot is replacing that.
 	TryView func(func(*apply.State))
+	// Refused counts a refusal.
+	Refused func()
 
 	dataBytes atomic.Int64
-	// spareBytes is how much could be added before any write might be refused. Each write lowers it until the next measurement.
-	spareBytes atomic.Int64
+	// These are how much could be added before a put, or a range delete, might be refused. Each write lowers them until the next
+	// measurement.
+	putSpareBytes, deleteSpareBytes atomic.Int64
 }
 
 // DataBytes returns the memory of the key index and the leases. Call it about once a second, so that the guard learns of the writes
@@ -61,33 +66,47 @@ func (g *Guard) DataBytes() int64 {
 
 // Admit returns a gRPC status if r must not be proposed. It reveals how many keys a range or a lease has.
 func (g *Guard) Admit(ctx context.Context, r *pb.InternalRaftRequest) (err error) {
-	cost := int64(apply.Cost(r))
-	if g.spareBytes.Add(-cost*growthFactor) > 0 {
+	addedBytes := int64(apply.Cost(r)) * growthFactor
+	putsFit := addedBytes == 0 || g.putSpareBytes.Add(-addedBytes) > 0
+	deletesFit := g.deleteSpareBytes.Add(-addedBytes) > 0 || !deletesRange(r.DeleteRange, r.Txn)
+	if putsFit && deletesFit {
 		return nil
 	}
 	g.TryView(func(s *apply.State) {
-		mayGrow, freeBytes := g.measure(s)
+		mayGrow, c := g.measure(s)
 		// The index keeps the keys that the compacted revision has deleted, so only a write lets the next compaction free them.
 		unblocksCompaction := quota.IsCompactionClaim(r) || r.Put != nil && s.KV.CompactRevision() == s.KV.Revision()
-		if cost > 0 && !mayGrow && !unblocksCompaction {
+		if addedBytes > 0 && !mayGrow && !unblocksCompaction {
 			err = errFull
 			return
 		}
-		_, err = check{ctx, s, freeBytes}.request(r)
+		_, err = c.request(ctx, r)
 	})
+	if status.Code(err) == codes.ResourceExhausted {
+		g.Refused()
+	}
 	return err
 }
 
-// measure returns whether the data may grow, and the memory that a delete may take.
-func (g *Guard) measure(s *apply.State) (mayGrow bool, freeBytes int64) {
+func deletesRange(d *pb.DeleteRangeRequest, t *pb.TxnRequest) bool {
+	nested := func(op *pb.RequestOp) bool { return deletesRange(op.GetRequestDeleteRange(), op.GetRequestTxn()) }
+	return len(d.GetRangeEnd()) > 0 || slices.ContainsFunc(t.GetSuccess(), nested) || slices.ContainsFunc(t.GetFailure(), nested)
+}
+
+// measure returns whether the data may grow, and the limits for deletes.
+func (g *Guard) measure(s *apply.State) (mayGrow bool, c check) {
 	indexBytes, percent := s.KV.IndexBytes(), g.killedAtBytes()/100
 	dataBytes := indexBytes + s.Leases.Bytes()
 	growBytes := percent*dataPercent - dataBytes
-	freeBytes = max(percent*deletePercent-dataBytes, percent) // a member with too much data must be able to lose some
-	deleteAllBytes := deleteBytes(int64(s.KV.Keys()), indexBytes)
+	c = check{
+		state:      s,
+		freeBytes:  max(percent*deletePercent-dataBytes, percent), // a member with too much data must be able to lose some
+		leaseBytes: percent * (deletePercent - dataPercent),
+	}
 	g.dataBytes.Store(dataBytes)
-	g.spareBytes.Store(min(growBytes, freeBytes-deleteAllBytes))
-	return growBytes > 0, freeBytes
+	g.putSpareBytes.Store(min(growBytes, c.leaseBytes-deleteBytes(s.Leases.AllKeySize())))
+	g.deleteSpareBytes.Store(c.freeBytes - deleteBytes(int64(s.KV.Keys()), indexBytes))
+	return growBytes > 0, c
 }
 
 // killedAtBytes returns the limit that the kernel enforces. A budget that is only a setting refuses no data.
@@ -110,31 +129,31 @@ func deleteBytes(keys, keyBytes int64) int64 { return keys*deletedKeyBytes + 2*k
 // check finds the deletes that do not fit, including those that the expiry of a lease will cause. Its methods return what is left of
 // freeBytes afterwards.
 type check struct {
-	ctx       context.Context
-	state     *apply.State
-	freeBytes int64
+	state      *apply.State
+	freeBytes  int64 // for the deletes of the request
+	leaseBytes int64 // for the expiry of one lease
 }
 
-func (c check) request(r *pb.InternalRaftRequest) (leftBytes int64, err error) {
+func (c check) request(ctx context.Context, r *pb.InternalRaftRequest) (leftBytes int64, err error) {
 	switch {
 	case r.Put != nil:
 		return c.put(r.Put)
 	case r.DeleteRange != nil:
-		return c.delete(r.DeleteRange)
+		return c.delete(ctx, r.DeleteRange)
 	case r.Txn != nil:
-		return c.txn(r.Txn)
+		return c.txn(ctx, r.Txn)
 	}
 	return c.freeBytes, nil
 }
 
 // txn checks both branches, since the comparisons may have another result when it is applied.
-func (c check) txn(r *pb.TxnRequest) (leftBytes int64, err error) {
+func (c check) txn(ctx context.Context, r *pb.TxnRequest) (leftBytes int64, err error) {
 	leftBytes = c.freeBytes
 	for _, ops := range [][]*pb.RequestOp{r.Success, r.Failure} {
 		branch := c
 		for _, op := range ops {
 			request := pb.InternalRaftRequest{Put: op.GetRequestPut(), DeleteRange: op.GetRequestDeleteRange(), Txn: op.GetRequestTxn()}
-			if branch.freeBytes, err = branch.request(&request); err != nil {
+			if branch.freeBytes, err = branch.request(ctx, &request); err != nil {
 				return 0, err
 			}
 		}
@@ -144,17 +163,17 @@ func (c check) txn(r *pb.TxnRequest) (leftBytes int64, err error) {
 }
 
 func (c check) put(r *pb.PutRequest) (leftBytes int64, err error) {
-	if r.Lease != 0 && deleteBytes(c.state.Leases.KeySize(lease.ID(r.Lease))) > c.freeBytes {
+	if r.Lease != 0 && deleteBytes(c.state.Leases.KeySize(lease.ID(r.Lease))) > c.leaseBytes {
 		return 0, errLargeLease
 	}
 	return c.freeBytes, nil
 }
 
-func (c check) delete(r *pb.DeleteRangeRequest) (leftBytes int64, err error) {
+func (c check) delete(ctx context.Context, r *pb.DeleteRangeRequest) (leftBytes int64, err error) {
 	if len(r.RangeEnd) == 0 {
 		return c.freeBytes, nil
 	}
-	found, err := c.state.KV.Measure(c.ctx, r.Key, r.RangeEnd, mvcc.RangeOptions{KeysOnly: true, Limit: c.freeBytes/deletedKeyBytes + 2})
+	found, err := c.state.KV.Measure(ctx, r.Key, r.RangeEnd, mvcc.RangeOptions{KeysOnly: true, Limit: c.freeBytes/deletedKeyBytes + 2})
 	if err != nil {
 		return 0, err
 	}
