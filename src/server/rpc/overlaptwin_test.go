@@ -10,7 +10,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 )
 
-// slowWrites is the twin of branchWrites: lists, and everything is compared with everything.
+// slowWrites is the twin of checkOverlap: lists, and everything is compared with everything.
 type slowWrites struct {
 	puts    []string
 	deletes [][2]string
@@ -99,7 +99,7 @@ func TestOverlapAgainstTwin(t *testing.T) {
 	for range 20000 {
 		ops := randomOps(rng, 3)
 		_, want := slowBranch(ops)
-		_, err := branchWrites(ops)
+		err := checkOverlap(ops)
 		w.Expect(err == nil).To(Equal(want), "%v", ops)
 		if want {
 			accepted++

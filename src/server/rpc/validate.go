@@ -60,11 +60,10 @@ func validateTxn(r *pb.TxnRequest, maxOps int) error {
 	if err := validateOps(r, maxOps); err != nil {
 		return err
 	}
-	if _, err := branchWrites(r.Success); err != nil {
+	if err := checkOverlap(r.Success); err != nil {
 		return err
 	}
-	_, err := branchWrites(r.Failure)
-	return err
+	return checkOverlap(r.Failure)
 }
 
 func validateOps(r *pb.TxnRequest, maxOps int) error {
