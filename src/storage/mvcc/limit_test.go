@@ -63,12 +63,12 @@ func TestLimiterSeesTheVisitedKeys(t *testing.T) {
 		o    RangeOptions
 		keys int
 	}{
-		{"k", RangeOptions{}, 5000},
+		{"k", RangeOptions{}, 4 * chunkKeys}, // it skips the deleted keys after that chunk
 		{"k", RangeOptions{Limit: 1}, 2},
 		{"k", RangeOptions{CountOnly: true}, 0},
 		{"k", RangeOptions{CountOnly: true, Revision: 10}, 5000},
 		{"k", RangeOptions{Limit: 3, Target: ByMod}, 5},
-		{"k", RangeOptions{Limit: 3, Target: ByMod, Order: Ascend}, 5000},
+		{"k", RangeOptions{Limit: 3, Target: ByMod, Order: Ascend}, 4 * chunkKeys},
 		{"k04000", RangeOptions{Limit: 1}, 1000},
 	} {
 		for _, maxKeys := range []int{0, 2000} {

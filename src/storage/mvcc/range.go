@@ -269,10 +269,7 @@ func (r *rangeReader) locate() error {
 	if r.s.aborted != nil {
 		return r.s.aborted
 	}
-	current := r.s.current.Load()
-	if r.txn != nil {
-		current = r.txn.Revision()
-	}
+	current := r.current()
 	r.info.Revision = current
 	if r.base != nil {
 		r.info.Revision = r.base.Revision()
@@ -345,9 +342,26 @@ func (r *rangeReader) scan(fn func(key []byte, m index.Meta) bool, between func(
 		if err := r.pause(); err != nil {
 			return err
 		}
-		from = next
 		r.lock()
+		from = r.skipDeleted(next)
 	}
+}
+
+// skipDeleted returns where a scan continues at or after key; the caller holds the lock. A queue leaves a long run of deleted keys until
+// the next compaction, which a read of the newest state need not visit.
+func (r *rangeReader) skipDeleted(key []byte) []byte {
+	if r.s.aborted != nil || r.at != index.EndOf(r.current()) {
+		return key
+	}
+	return r.s.index.SkipDeleted(key)
+}
+
+// current returns the newest revision in the index; the caller holds the lock.
+func (r *rangeReader) current() int64 {
+	if r.txn != nil {
+		return r.txn.Revision()
+	}
+	return r.s.current.Load()
 }
 
 // each calls fn without the lock for the keys that pass the filters, in key order, and sets Count. It stops after limit keys or at

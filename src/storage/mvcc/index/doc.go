@@ -14,7 +14,7 @@
 //     counting is logarithmic. compactable means that compaction might remove something; it skips the other keys without
 //     reading them.
 //
-// The caller does the locking. Get, GetAt, Latest, Scan, ScanAt, Usage, CountLatest, Len and Bytes may run concurrently; all
+// The caller does the locking. Get, GetAt, Latest, Scan, ScanAt, Usage, CountLatest, SkipDeleted, Len and Bytes may run concurrently; all
 // other methods need exclusive access. Returned key bytes are never overwritten and stay valid after the lock is released.
 // Retaining them keeps their whole chunk in memory.
 //

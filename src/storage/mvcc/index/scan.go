@@ -88,6 +88,37 @@ func (x *Index) CountLatest(from, to []byte) int64 {
 	return max(0, end-x.rank(from))
 }
 
+// SkipDeleted returns the first key at or after from that exists at head, in logarithmic time. If there is none, it returns a key
+// after all keys of the index.
+func (x *Index) SkipDeleted(from []byte) []byte {
+	before := uint32(x.rank(from))
+	node := x.root
+	for range x.height {
+		in := x.inners.at(node)
+		i := 0
+		for ; i < int(in.n) && before >= in.live[i]; i++ {
+			before -= in.live[i]
+		}
+		node = in.child[i]
+	}
+	l := x.leaves.at(node)
+	live := l.live
+	for ; before > 0; before-- {
+		live &= live - 1
+	}
+	if live != 0 {
+		return x.arena.key(l.entries[bits.TrailingZeros64(live)].ref())
+	}
+	if l.n == 0 {
+		return from
+	}
+	last := x.arena.key(l.entries[l.n-1].ref())
+	if bytes.Compare(from, last) > 0 {
+		return from
+	}
+	return append(bytes.Clone(last), 0)
+}
+
 // rank returns how many live keys are less than key.
 func (x *Index) rank(key []byte) int64 {
 	if len(key) == 0 {
