@@ -28,6 +28,7 @@ func (v *View) Decide(who Identity, r *pb.InternalRaftRequest, leases Attached) 
 	case r.Put != nil:
 		return s.put(r.Put)
 	case r.Txn != nil:
+		s.writable = map[lease.ID]bool{}
 		return s.txn(r.Txn)
 	case r.Range != nil:
 		return s.read(r.Range.Key, r.Range.RangeEnd)
@@ -112,7 +113,7 @@ func (v *View) ReadKeys(who Identity, keys [][]byte) error {
 // Root authorizes an operation that requires the root role. It checks the user's current roles, so the auth revision of the
 // credentials does not matter. That matches etcd, as Decide must. Current rejects the credentials of an earlier password.
 func (v *View) Root(who Identity) error {
-	u := v.users[who.User]
+	u := v.users.get(who.User)
 	switch {
 	case !v.enabled:
 		return nil
@@ -145,7 +146,7 @@ func (v *View) OfUser(who Identity, name string) error {
 // OfRole authorizes a query about a role. Non-root users may query only their own roles.
 func (v *View) OfRole(who Identity, role string) error {
 	err := v.Root(who)
-	if u := v.users[who.User]; err != nil && u != nil && slices.Contains(u.row.Roles, role) {
+	if u := v.users.get(who.User); err != nil && u != nil && slices.Contains(u.row.Roles, role) {
 		return nil
 	}
 	return err

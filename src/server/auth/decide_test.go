@@ -140,7 +140,7 @@ func TestDecisionsAreThoseOfTheParts(t *testing.T) {
 	w := world{rand.New(rand.NewPCG(seed, 0))}
 	outcomes := map[bool]int{}
 	for range rounds {
-		v := &View{enabled: true, revision: 5, users: map[string]*user{}, roles: map[string]*authpb.Role{}}
+		v := &View{enabled: true, revision: 5, users: newTable(sumUser), roles: newTable(sumRole)}
 		var read, write []span
 		row := &authpb.User{Name: []byte("u")}
 		for _, name := range []string{"r1", "r2", "r3"} {
@@ -157,12 +157,12 @@ func TestDecisionsAreThoseOfTheParts(t *testing.T) {
 					}
 				}
 			}
-			v.roles[name] = role
+			v.roles.set(name, role)
 			if name != "r3" {
 				row.Roles = append(row.Roles, name)
 			}
 		}
-		v.users["u"] = newUser(row, firstRevision)
+		v.users.set("u", newUser(row, firstRevision))
 		leases := hung{1: {randomKey(w.Rand, 1)}, 2: {randomKey(w.Rand, 1), randomKey(w.Rand, 1)}}
 		for range 100 {
 			request := w.request(4)
@@ -250,8 +250,8 @@ func TestDecisionsNeedNoMemory(t *testing.T) {
 		role.KeyPermission = append(role.KeyPermission, permission(authpb.Permission_READWRITE, fmt.Sprintf("k%05d", i), ""))
 	}
 	v := &View{
-		enabled: true, revision: 5, roles: map[string]*authpb.Role{"r": role},
-		users: map[string]*user{"u": newUser(&authpb.User{Name: []byte("u"), Roles: []string{"r"}}, firstRevision)},
+		enabled: true, revision: 5, roles: tableOf(sumRole, map[string]*authpb.Role{"r": role}),
+		users: tableOf(sumUser, map[string]*user{"u": newUser(&authpb.User{Name: []byte("u"), Roles: []string{"r"}}, firstRevision)}),
 	}
 	r := entry(&pb.PutRequest{Key: []byte("k02500"), PrevKv: true})
 	key, end := []byte("k00000"), []byte("k00001")

@@ -3,6 +3,8 @@ package auth
 import (
 	"slices"
 
+	"quoin.dev/api/authpb"
+
 	"quoin.dev/server/internal/base/setsum"
 )
 
@@ -16,25 +18,31 @@ func (v *View) Digests() (access, rest setsum.Sum) {
 		access.Add('e', 0)
 	}
 	rest.Add('v', v.revision)
-	for _, u := range v.users {
-		access.Add('u', 0, u.row.Name)
-		for _, role := range u.row.Roles {
-			access.Add('g', 0, u.row.Name, []byte(role))
-		}
-		rest.Add('p', 0, u.row.Name, u.row.Password)
+	return access + v.users.sums.access + v.roles.sums.access, rest + v.users.sums.rest
+}
+
+// sums are what some rows add to the results of Digests.
+type sums struct{ access, rest setsum.Sum }
+
+func sumUser(u *user) (s sums) {
+	s.access.Add('u', 0, u.row.Name)
+	for _, role := range u.row.Roles {
+		s.access.Add('g', 0, u.row.Name, []byte(role))
 	}
-	var permissions []setsum.Sum
-	for _, r := range v.roles {
-		access.Add('r', 0, r.Name)
-		// The order of permissions with equal keys depends on the Go release, and so does whether a repeated grant is stored twice.
-		permissions = permissions[:0]
-		for _, p := range r.KeyPermission {
-			permissions = append(permissions, setsum.Of('k', uint64(p.PermType), r.Name, p.Key, p.RangeEnd))
-		}
-		slices.Sort(permissions)
-		for _, p := range slices.Compact(permissions) {
-			access += p
-		}
+	s.rest.Add('p', 0, u.row.Name, u.row.Password)
+	return s
+}
+
+func sumRole(r *authpb.Role) (s sums) {
+	s.access.Add('r', 0, r.Name)
+	// The order of permissions with equal keys depends on the Go release, and so does whether a repeated grant is stored twice.
+	permissions := make([]setsum.Sum, len(r.KeyPermission))
+	for i, p := range r.KeyPermission {
+		permissions[i] = setsum.Of('k', uint64(p.PermType), r.Name, p.Key, p.RangeEnd)
 	}
-	return access, rest
+	slices.Sort(permissions)
+	for _, p := range slices.Compact(permissions) {
+		s.access += p
+	}
+	return s
 }

@@ -13,8 +13,8 @@ func TestDigests(t *testing.T) {
 	digest := func(enabled bool, password string, permissions ...*authpb.Permission) uint64 {
 		access, _ := (&View{
 			enabled: enabled, revision: uint64(len(password)),
-			users: map[string]*user{"u": newUser(&authpb.User{Name: []byte("u"), Password: []byte(password)}, firstRevision)},
-			roles: map[string]*authpb.Role{"r": {Name: []byte("r"), KeyPermission: permissions}},
+			users: tableOf(sumUser, map[string]*user{"u": newUser(&authpb.User{Name: []byte("u"), Password: []byte(password)}, firstRevision)}),
+			roles: tableOf(sumRole, map[string]*authpb.Role{"r": {Name: []byte("r"), KeyPermission: permissions}}),
 		}).Digests()
 		return uint64(access)
 	}
@@ -33,11 +33,11 @@ func TestDigestsCoverEveryRowOnce(t *testing.T) {
 	read, write := permission(authpb.Permission_READ, "k", ""), permission(authpb.Permission_WRITE, "k", "l")
 	access, rest := (&View{
 		enabled: true, revision: 9,
-		users: map[string]*user{"u": newUser(&authpb.User{Name: u, Password: []byte("hash"), Roles: []string{"r"}}, firstRevision)},
-		roles: map[string]*authpb.Role{
+		users: tableOf(sumUser, map[string]*user{"u": newUser(&authpb.User{Name: u, Password: []byte("hash"), Roles: []string{"r"}}, firstRevision)}),
+		roles: tableOf(sumRole, map[string]*authpb.Role{
 			"r": {Name: r, KeyPermission: []*authpb.Permission{read, write, read}},
 			"s": {Name: s, KeyPermission: []*authpb.Permission{read}},
-		},
+		}),
 	}).Digests()
 	wantAccess := setsum.Of('e', 0) + setsum.Of('u', 0, u) + setsum.Of('g', 0, u, r) +
 		setsum.Of('r', 0, r) + setsum.Of('k', 0, r, k, nil) + setsum.Of('k', 1, r, k, []byte("l")) +

@@ -38,7 +38,7 @@ func TestLeaseCheckIsExactAndVisitsOneKeyPerRange(t *testing.T) {
 			role.KeyPermission = append(role.KeyPermission, permission(authpb.Permission_Type(r.IntN(3)), key(), end))
 		}
 		u, who := newUser(&authpb.User{Roles: []string{"r"}}, firstRevision), Identity{User: "u", Revision: uint64(min(r.IntN(20), 2))}
-		v := &View{enabled: true, revision: 2, users: map[string]*user{"u": u}, roles: map[string]*authpb.Role{"r": role}}
+		v := &View{enabled: true, revision: 2, users: tableOf(sumUser, map[string]*user{"u": u}), roles: tableOf(sumRole, map[string]*authpb.Role{"r": role})}
 		s := sender{v: v, who: who}
 		whole, single := v.WriteLease, s.write
 		if id%2 == 0 {

@@ -11,7 +11,7 @@ func (v *View) Current(who Identity) error {
 		return nil
 	}
 	since := v.revision
-	if u := v.users[who.User]; u != nil {
+	if u := v.users.get(who.User); u != nil {
 		since = u.since
 	}
 	if who.Revision < since {
@@ -22,7 +22,7 @@ func (v *View) Current(who Identity) error {
 
 // MayBeCurrent reports whether Current rejects who only because this member has not seen when the user got its password.
 func (v *View) MayBeCurrent(who Identity) bool {
-	u := v.users[who.User]
+	u := v.users.get(who.User)
 	return u != nil && u.estimated
 }
 
@@ -44,8 +44,8 @@ func (v *View) Renew(who Identity) (Identity, error) {
 
 // UnchangedFor reports whether a user has had the same permissions in every view from earlier to v. It may return false if so.
 func (v *View) UnchangedFor(name string, earlier *View) bool {
-	u := v.users[name]
-	return u != nil && u == earlier.users[name] && v.enabled == earlier.enabled
+	u := v.users.get(name)
+	return u != nil && u == earlier.users.get(name) && v.enabled == earlier.enabled
 }
 
 // AfterChange calls f in its own goroutine once v is no longer the current view, unless stop is called first.

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"bytes"
+	"maps"
 	"slices"
 	"sort"
 
@@ -19,7 +20,7 @@ func (s *Store) AddRole(name string) error {
 		return ErrRoleEmpty
 	case len(name) > MaxNameBytes:
 		return ErrNameTooLong
-	case v.roles[name] != nil:
+	case v.roles.get(name) != nil:
 		return ErrRoleAlreadyExist
 	}
 	next := v.clone()
@@ -30,9 +31,24 @@ func (s *Store) AddRole(name string) error {
 
 // setRole puts the row of a role into a view that is being changed.
 func (s *Store) setRole(next *View, row *authpb.Role) {
-	next.roles[string(row.Name)] = row
-	next.invalidateGrants(string(row.Name))
+	next.roles.set(string(row.Name), row)
+	s.invalidateGrants(next, string(row.Name))
 	schema.PutRole(s.rows, row)
+}
+
+// invalidateGrants drops the cached grants of all users that have a role.
+func (s *Store) invalidateGrants(next *View, role string) {
+	for name := range s.holders[role] {
+		u := next.users.get(name)
+		next.users.set(name, u.with(u.row))
+	}
+}
+
+// copyRole returns a row whose list may be changed. It shares the permissions, which may not.
+func copyRole(row *authpb.Role) *authpb.Role {
+	c := &authpb.Role{Name: row.Name, KeyPermission: slices.Clone(row.KeyPermission)}
+	c.ProtoReflect().SetUnknown(row.ProtoReflect().GetUnknown())
+	return c
 }
 
 // DeleteRole removes a role, and takes it from all users. Errors: ErrInvalidAuthMgmt for root while authentication is on,
@@ -42,17 +58,16 @@ func (s *Store) DeleteRole(name string) error {
 	switch {
 	case v.enabled && name == Root:
 		return ErrInvalidAuthMgmt
-	case v.roles[name] == nil:
+	case v.roles.get(name) == nil:
 		return ErrRoleNotFound
 	}
 	next := v.clone()
-	delete(next.roles, name)
+	next.roles.delete(name)
 	schema.DeleteRole(s.rows, name)
-	for _, user := range next.Users() {
-		if u := next.users[user]; slices.Contains(u.row.Roles, name) {
-			s.setUser(next, withoutRole(u.row, name))
-		}
+	for _, user := range slices.Sorted(maps.Keys(s.holders[name])) {
+		s.setUser(next, withoutRole(next.users.get(user).row, name))
 	}
+	delete(s.holders, name)
 	s.publish(next)
 	return nil
 }
@@ -72,10 +87,10 @@ func (s *Store) GrantPermission(role string, p *authpb.Permission) error {
 // GrantAnyRange is like GrantPermission, but accepts an empty key or range, as early etcd releases do. p must not be nil.
 func (s *Store) GrantAnyRange(role string, p *authpb.Permission) error {
 	v := s.View()
-	if v.roles[role] == nil {
+	if v.roles.get(role) == nil {
 		return ErrRoleNotFound
 	}
-	row := proto.CloneOf(v.roles[role])
+	row := copyRole(v.roles.get(role))
 	row.KeyPermission = merge(row.KeyPermission, proto.CloneOf(p))
 	next := v.clone()
 	s.setRole(next, row)
@@ -89,6 +104,7 @@ func (s *Store) GrantAnyRange(role string, p *authpb.Permission) error {
 func merge(list []*authpb.Permission, p *authpb.Permission) []*authpb.Permission {
 	i := sort.Search(len(list), func(i int) bool { return bytes.Compare(list[i].Key, p.Key) >= 0 })
 	if i < len(list) && sameRange(list[i], p.Key, p.RangeEnd) {
+		list[i] = proto.CloneOf(list[i])
 		list[i].PermType = p.PermType
 		return list
 	}
@@ -111,10 +127,10 @@ func sameRange(p *authpb.Permission, key, end []byte) bool {
 // RevokePermission revokes every permission of a role with exactly this range. Errors: ErrRoleNotFound, ErrPermissionNotGranted.
 func (s *Store) RevokePermission(role string, key, end []byte) error {
 	v := s.View()
-	if v.roles[role] == nil {
+	if v.roles.get(role) == nil {
 		return ErrRoleNotFound
 	}
-	row := proto.CloneOf(v.roles[role])
+	row := copyRole(v.roles.get(role))
 	before := len(row.KeyPermission)
 	row.KeyPermission = slices.DeleteFunc(row.KeyPermission, func(p *authpb.Permission) bool { return sameRange(p, key, end) })
 	if len(row.KeyPermission) == before {

@@ -11,6 +11,8 @@ type sender struct {
 	v      *View
 	who    Identity
 	leases Attached
+	// writable has the leases of a transaction that have passed their check. It is nil for other requests.
+	writable map[lease.ID]bool
 }
 
 // access returns the sender's grants, or all = true for root. Errors: ErrUserEmpty if unauthenticated, ErrAuthOldRevision, and
@@ -23,7 +25,7 @@ func (s *sender) access() (g *grants, all bool, err error) {
 	case s.who.Revision < s.v.revision:
 		return nil, false, ErrAuthOldRevision
 	}
-	u := s.v.users[s.who.User]
+	u := s.v.users.get(s.who.User)
 	if u == nil {
 		return nil, false, ErrPermissionDenied
 	}
@@ -97,9 +99,12 @@ func (s *sender) put(r *pb.PutRequest) error {
 	if err := s.write(r.Key, nil); err != nil {
 		return err
 	}
-	if r.Lease != 0 {
-		if err := s.lease(lease.ID(r.Lease)); err != nil {
+	if id := lease.ID(r.Lease); id != lease.None && !s.writable[id] {
+		if err := s.lease(id); err != nil {
 			return err
+		}
+		if s.writable != nil {
+			s.writable[id] = true
 		}
 	}
 	if r.PrevKv {

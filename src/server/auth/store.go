@@ -5,7 +5,6 @@ import (
 	"context"
 	"sync/atomic"
 
-	"quoin.dev/api/authpb"
 	"quoin.dev/storage/schema"
 )
 
@@ -15,15 +14,16 @@ const firstRevision = 1
 // Store holds the users, the roles and the enabled flag, as of the last applied entry. Only the applier changes it; any goroutine
 // may read it without a lock. It outlives the database and is reloaded after a snapshot is received.
 type Store struct {
-	tokens TokenProvider
-	rows   schema.Writer // writes rows to the batch that is being applied
-	view   atomic.Pointer[View]
+	tokens  TokenProvider
+	rows    schema.Writer // writes rows to the batch that is being applied
+	holders holders       // of the current view; only the applier uses it
+	view    atomic.Pointer[View]
 }
 
 // New returns a store with no users and authentication disabled. Call Load to read the stored state.
 func New(tokens TokenProvider) *Store {
-	s := &Store{tokens: tokens}
-	s.install(&View{revision: firstRevision, users: map[string]*user{}, roles: map[string]*authpb.Role{}})
+	s := &Store{tokens: tokens, holders: holders{}}
+	s.install(&View{revision: firstRevision, users: newTable(sumUser), roles: newTable(sumRole)})
 	return s
 }
 
@@ -42,7 +42,7 @@ func (s *Store) View() *View { return s.view.Load() }
 // use it, so that neither can miss a part (etcd#14571, etcd#14355). Tokens stay valid (etcd#13205), unless their user was deleted
 // or changed password meanwhile.
 func (s *Store) Load(stored schema.Reader, rows schema.Writer) error {
-	next := &View{enabled: schema.AuthEnabled(stored), revision: schema.AuthRevision(stored), users: map[string]*user{}, roles: map[string]*authpb.Role{}}
+	next := &View{enabled: schema.AuthEnabled(stored), revision: schema.AuthRevision(stored), users: newTable(sumUser), roles: newTable(sumRole)}
 	users, err := schema.Users(stored)
 	if err != nil {
 		return err
@@ -52,7 +52,7 @@ func (s *Store) Load(stored schema.Reader, rows schema.Writer) error {
 		return err
 	}
 	for _, r := range roles {
-		next.roles[string(r.Name)] = r
+		next.roles.set(string(r.Name), r)
 	}
 	if next.revision == 0 {
 		next.revision = firstRevision // goes to disk with the first batch
@@ -60,17 +60,20 @@ func (s *Store) Load(stored schema.Reader, rows schema.Writer) error {
 	}
 	for _, u := range users {
 		loaded := newUser(u, next.revision)
-		loaded.estimated = s.View().users[string(u.Name)] == nil
-		next.users[string(u.Name)] = loaded
+		loaded.estimated = s.View().users.get(string(u.Name)) == nil
+		next.users.set(string(u.Name), loaded)
 	}
-	for name, u := range s.View().users {
-		if now := next.users[name]; now != nil && bytes.Equal(now.row.Password, u.row.Password) {
+	for name, u := range s.View().users.all() {
+		if now := next.users.get(name); now != nil && bytes.Equal(now.row.Password, u.row.Password) {
 			now.since, now.estimated = min(u.since, now.since), u.estimated
 		} else {
 			s.tokens.Forget(name)
 		}
 	}
-	s.rows = rows
+	s.rows, s.holders = rows, holders{}
+	for _, u := range users {
+		s.holders.add(string(u.Name), u.Roles...)
+	}
 	s.install(next)
 	if next.enabled {
 		s.tokens.Enable()
@@ -90,7 +93,7 @@ func (s *Store) publish(next *View) {
 // Enable enables authentication. It is idempotent. Errors: ErrRootUserNotExist, ErrRootRoleNotExist.
 func (s *Store) Enable() error {
 	next := s.View().clone()
-	u := next.users[Root]
+	u := next.users.get(Root)
 	switch {
 	case next.enabled:
 		return nil
@@ -113,8 +116,8 @@ func (s *Store) Disable() {
 		return
 	}
 	next.enabled = false
-	for name, u := range next.users { // everybody may do everything, which UnchangedFor must see
-		next.users[name] = u.with(u.row)
+	for name, u := range s.View().users.all() { // everybody may do everything, which UnchangedFor must see
+		next.users.set(name, u.with(u.row))
 	}
 	schema.PutAuthEnabled(s.rows, false)
 	s.publish(next)

@@ -235,9 +235,9 @@ func TestUserWithoutAPasswordStoresNoHash(t *testing.T) {
 	s := fresh(t)
 	for name, hash := range map[string]string{"valid": "aGFzaA==", "invalid": "not base64"} {
 		s.must(t, s.AddUser(&pb.AuthUserAddRequest{Name: name, HashedPassword: hash, Options: &authpb.UserAddOptions{NoPassword: true}}))
-		NewWithT(t).Expect(s.View().users[name].row.Password).To(BeEmpty())
+		NewWithT(t).Expect(s.View().users.get(name).row.Password).To(BeEmpty())
 		s.must(t, s.ChangePassword(&pb.AuthUserChangePasswordRequest{Name: name, HashedPassword: hash}))
-		NewWithT(t).Expect(s.View().users[name].row.Password).To(BeEmpty(), "after a password change")
+		NewWithT(t).Expect(s.View().users.get(name).row.Password).To(BeEmpty(), "after a password change")
 	}
 }
 
@@ -288,9 +288,9 @@ func TestRolesOfAUserAreSortedAndOldViewsKeepThem(t *testing.T) {
 func TestChangeOfARoleLeavesOtherUsersAlone(t *testing.T) {
 	s := fresh(t)
 	s.withReader(t)
-	before := s.View().users["u"]
+	before := s.View().users.get("u")
 	s.must(t, s.AddRole("other"), s.DeleteRole("other"))
-	NewWithT(t).Expect(s.View().users["u"]).To(BeIdenticalTo(before), "its row and its cached grants stay")
+	NewWithT(t).Expect(s.View().users.get("u")).To(BeIdenticalTo(before), "its row and its cached grants stay")
 }
 
 func TestRootRoleListsAllKeys(t *testing.T) {

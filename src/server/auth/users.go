@@ -22,7 +22,7 @@ func (s *Store) AddUser(r *pb.AuthUserAddRequest) error {
 		return ErrUserEmpty
 	case len(r.Name) > MaxNameBytes:
 		return ErrNameTooLong
-	case v.users[r.Name] != nil:
+	case v.users.get(r.Name) != nil:
 		return ErrUserAlreadyExist
 	}
 	options := r.Options
@@ -46,13 +46,13 @@ func (s *Store) AddUser(r *pb.AuthUserAddRequest) error {
 // setUser replaces the row of a user in a view that is being changed.
 func (s *Store) setUser(next *View, row *authpb.User) {
 	name := string(row.Name)
-	next.users[name] = next.users[name].with(row)
+	next.users.set(name, next.users.get(name).with(row))
 	schema.PutUser(s.rows, row)
 }
 
 // setLogin is setUser for a new user or password. Credentials are valid from the revision that publish will assign.
 func (s *Store) setLogin(next *View, row *authpb.User) {
-	next.users[string(row.Name)] = newUser(row, next.revision+1)
+	next.users.set(string(row.Name), newUser(row, next.revision+1))
 	schema.PutUser(s.rows, row)
 }
 
@@ -63,11 +63,12 @@ func (s *Store) DeleteUser(name string) error {
 	switch {
 	case v.enabled && name == Root:
 		return ErrInvalidAuthMgmt
-	case v.users[name] == nil:
+	case v.users.get(name) == nil:
 		return ErrUserNotFound
 	}
 	next := v.clone()
-	delete(next.users, name)
+	s.holders.remove(name, v.users.get(name).row.Roles...)
+	next.users.delete(name)
 	schema.DeleteUser(s.rows, name)
 	s.tokens.Forget(name) // first, so that no lookup gives such a token the new revision
 	s.publish(next)
@@ -78,7 +79,7 @@ func (s *Store) DeleteUser(name string) error {
 // ErrUserNotFound and, as in etcd, ErrNoPasswordUser for a hash that is not valid base64.
 func (s *Store) ChangePassword(r *pb.AuthUserChangePasswordRequest) error {
 	v := s.View()
-	u := v.users[r.Name]
+	u := v.users.get(r.Name)
 	if u == nil {
 		return ErrUserNotFound
 	}
@@ -100,11 +101,11 @@ func (s *Store) ChangePassword(r *pb.AuthUserChangePasswordRequest) error {
 // GrantRole grants a role to a user. It is idempotent. The root role need not exist. Errors: ErrUserNotFound, ErrRoleNotFound.
 func (s *Store) GrantRole(name, role string) error {
 	v := s.View()
-	u := v.users[name]
+	u := v.users.get(name)
 	switch {
 	case u == nil:
 		return ErrUserNotFound
-	case role != Root && v.roles[role] == nil:
+	case role != Root && v.roles.get(role) == nil:
 		return ErrRoleNotFound
 	case slices.Contains(u.row.Roles, role):
 		return nil
@@ -112,6 +113,7 @@ func (s *Store) GrantRole(name, role string) error {
 	row := proto.CloneOf(u.row)
 	row.Roles = append(row.Roles, role)
 	slices.Sort(row.Roles)
+	s.holders.add(name, role)
 	next := v.clone()
 	s.setUser(next, row)
 	s.publish(next)
@@ -122,7 +124,7 @@ func (s *Store) GrantRole(name, role string) error {
 // ErrUserNotFound, ErrRoleNotGranted.
 func (s *Store) RevokeRole(name, role string) error {
 	v := s.View()
-	u := v.users[name]
+	u := v.users.get(name)
 	switch {
 	case v.enabled && name == Root && role == Root:
 		return ErrInvalidAuthMgmt
@@ -132,6 +134,7 @@ func (s *Store) RevokeRole(name, role string) error {
 		return ErrRoleNotGranted
 	}
 	next := v.clone()
+	s.holders.remove(name, role)
 	s.setUser(next, withoutRole(u.row, role))
 	s.publish(next)
 	return nil

@@ -2,7 +2,6 @@ package auth
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync"
 
@@ -17,8 +16,8 @@ const Root = "root"
 type View struct {
 	enabled  bool
 	revision uint64
-	users    map[string]*user
-	roles    map[string]*authpb.Role
+	users    table[user]
+	roles    table[authpb.Role]
 
 	// lifetime ends when the store replaces this view.
 	lifetime context.Context
@@ -55,7 +54,7 @@ func (v *View) grantsOf(u *user) *grants {
 	u.resolve.Do(func() {
 		roles := make([]*authpb.Role, 0, len(u.row.Roles))
 		for _, name := range u.row.Roles {
-			if r := v.roles[name]; r != nil {
+			if r := v.roles.get(name); r != nil {
 				roles = append(roles, r)
 			}
 		}
@@ -66,16 +65,7 @@ func (v *View) grantsOf(u *user) *grants {
 
 // clone returns a copy that the caller may modify until it is published.
 func (v *View) clone() *View {
-	return &View{enabled: v.enabled, revision: v.revision, users: maps.Clone(v.users), roles: maps.Clone(v.roles)}
-}
-
-// invalidateGrants drops the cached grants of all users that have role.
-func (v *View) invalidateGrants(role string) {
-	for name, u := range v.users {
-		if slices.Contains(u.row.Roles, role) {
-			v.users[name] = u.with(u.row)
-		}
-	}
+	return &View{enabled: v.enabled, revision: v.revision, users: v.users.clone(), roles: v.roles.clone()}
 }
 
 // Enabled reports whether authentication is enabled.
@@ -85,14 +75,14 @@ func (v *View) Enabled() bool { return v.enabled }
 func (v *View) Revision() uint64 { return v.revision }
 
 // Users lists the names of all users in order.
-func (v *View) Users() []string { return slices.Sorted(maps.Keys(v.users)) }
+func (v *View) Users() []string { return v.users.names() }
 
 // Roles lists the names of all roles in order.
-func (v *View) Roles() []string { return slices.Sorted(maps.Keys(v.roles)) }
+func (v *View) Roles() []string { return v.roles.names() }
 
 // RolesOf lists the roles of a user in order. Error: ErrUserNotFound.
 func (v *View) RolesOf(name string) ([]string, error) {
-	u := v.users[name]
+	u := v.users.get(name)
 	if u == nil {
 		return nil, ErrUserNotFound
 	}
@@ -102,7 +92,7 @@ func (v *View) RolesOf(name string) ([]string, error) {
 // Permissions lists the permissions of a role, sorted by key. The root role always grants everything. Error: ErrRoleNotFound,
 // also for a root role that was granted but never created.
 func (v *View) Permissions(role string) ([]*authpb.Permission, error) {
-	r := v.roles[role]
+	r := v.roles.get(role)
 	switch {
 	case r == nil:
 		return nil, ErrRoleNotFound
@@ -114,14 +104,14 @@ func (v *View) Permissions(role string) ([]*authpb.Permission, error) {
 
 // Passwordless reports whether a user exists, and was created without a password.
 func (v *View) Passwordless(name string) bool {
-	u := v.users[name]
+	u := v.users.get(name)
 	return u != nil && u.row.GetOptions().GetNoPassword()
 }
 
 // Password returns the password hash of a user. Errors: ErrAuthNotEnabled, ErrAuthFailed for a user who does not exist,
 // ErrNoPasswordUser.
 func (v *View) Password(name string) (hash []byte, err error) {
-	u := v.users[name]
+	u := v.users.get(name)
 	switch {
 	case !v.enabled:
 		return nil, ErrAuthNotEnabled
