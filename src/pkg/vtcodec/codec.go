@@ -22,6 +22,11 @@ type BufferMarshaler interface {
 	MarshalBuffers() (mem.BufferSlice, error)
 }
 
+// BufferUnmarshaler is a message that keeps its encoding. It must add a reference to the buffers that it keeps.
+type BufferUnmarshaler interface {
+	UnmarshalBuffers(mem.BufferSlice)
+}
+
 // marshaler and unmarshaler are what vtprotobuf generates. The size is passed between the two calls through the length
 // of the buffer, which is why SizeVT must be called first and the message must not change in between.
 type (
@@ -69,8 +74,12 @@ func (Codec) Marshal(v any) (mem.BufferSlice, error) {
 	return nil, fmt.Errorf("vtcodec: cannot encode %T: not a protobuf message", v)
 }
 
-// Unmarshal decodes into a protobuf message and replaces what it held. The message keeps no reference to data.
+// Unmarshal decodes into a protobuf message and replaces what it held. Only a BufferUnmarshaler keeps a reference to data.
 func (Codec) Unmarshal(data mem.BufferSlice, v any) error {
+	if raw, ok := v.(BufferUnmarshaler); ok {
+		raw.UnmarshalBuffers(data)
+		return nil
+	}
 	m, ok := v.(proto.Message)
 	if !ok {
 		if legacy, ok := v.(protoadapt.MessageV1); ok {

@@ -18,6 +18,7 @@ import (
 	"quoin.dev/server/gateway"
 	"quoin.dev/server/metrics"
 	"quoin.dev/server/oneport"
+	"quoin.dev/server/overload"
 	"quoin.dev/server/rpc"
 )
 
@@ -92,7 +93,7 @@ func (s *Server) openClients() (err error) {
 	s.opened.Store(true)
 	s.serve(s.memory, s.grpc.Serve)
 	apart := len(s.clients.http) > 0
-	s.servePorts(s.clients.grpc, s.cfg.ListenClientURLs, oneport.Options{NoHTTP: apart, Hold: s.holdsClients}, orGRPC(s.grpc, handler))
+	s.servePorts(s.clients.grpc, s.cfg.ListenClientURLs, oneport.Options{NoHTTP: apart, Hold: s.holdsClients}, overload.OrGRPC(s.grpc, handler))
 	s.servePorts(s.clients.http, s.cfg.ListenClientHTTPURLs, oneport.Options{NoGRPC: true}, handler)
 	s.servePorts(s.clients.metrics, s.cfg.ListenMetricsURLs, oneport.Options{NoGRPC: true}, s.refuseForeignPages(s.metricsHandler()))
 	s.logger.Info("now serving peer/client/metrics")
@@ -125,7 +126,7 @@ func (s *Server) minPingInterval() time.Duration {
 // servePorts serves a group of listeners with the same protocols. They were opened for urls.
 func (s *Server) servePorts(listeners []net.Listener, urls []url.URL, speak oneport.Options, handler http.Handler) {
 	server := s.newHTTPServer(&s.web, handler)
-	account(server, s.Member.Budget())
+	overload.Account(server, s.Member.Budget())
 	addrs := listenAddrs(urls)
 	for i, l := range listeners {
 		s.servePort(&s.web, l, speak, s.grpc, server)

@@ -12,6 +12,7 @@ import (
 	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/internal/limits/connlimit"
 	"quoin.dev/server/internal/limits/memlimit"
+	"quoin.dev/server/overload"
 )
 
 // A member whose memory is full still accepts one client and one peer connection for each bytesPerAssured of its budget.
@@ -57,7 +58,7 @@ type limiters struct {
 }
 
 func newLimiters(memory memlimit.Limit, logger *zap.Logger) *limiters {
-	files, ok := openFilesLimit()
+	files, ok := overload.OpenFilesLimit()
 	if !ok {
 		files = math.MaxUint64
 	}
@@ -70,20 +71,18 @@ func newLimiters(memory memlimit.Limit, logger *zap.Logger) *limiters {
 	assuredClients := int(memory.Bytes / bytesPerAssured)
 	l.client = limiter(connlimit.Options{
 		Endpoint: "client", Max: l.clients, Min: assuredClients, Spare: l.spare, Busy: l.listBusyClients,
-		HeaderBytes: 2 * int64(budget.WindowBytes(memory.Bytes)), // see account; a growing buffer is copied
+		HeaderBytes: 2 * int64(budget.WindowBytes(memory.Bytes)), // see overload.Account; a growing buffer is copied
 	})
 	l.metric = limiter(connlimit.Options{Endpoint: "metrics", Max: l.metrics, Min: l.metrics})
 	l.peer = limiter(connlimit.Options{Endpoint: "peer", Max: l.peers, Min: l.assuredPeers, Busy: l.listBusyPeers})
 	return l
 }
 
-func (l *limiters) listBusyClients() (addrs []net.Addr) {
+func (l *limiters) listBusyClients() []net.Addr {
 	if b := l.budget.Load(); b != nil {
-		for _, c := range b.Clients() {
-			addrs = append(addrs, c.Addr)
-		}
+		return overload.BusyClients(b)
 	}
-	return addrs
+	return nil
 }
 
 // trackPeer is the ConnState hook of the peer server.

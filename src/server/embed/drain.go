@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"quoin.dev/server/internal/request/endless"
+	"quoin.dev/server/overload"
 )
 
 // drainPoll is how often a shutdown looks for calls in progress.
@@ -53,7 +54,7 @@ func (w *web) counted(next http.Handler) http.Handler {
 		if !endless.Call(r.URL.Path) {
 			w.finiteRequests.Add(1)
 			defer w.finiteRequests.Add(-1)
-			if isGRPC(r) || strings.HasPrefix(r.URL.Path, "/v3") {
+			if overload.IsGRPC(r) || strings.HasPrefix(r.URL.Path, "/v3") {
 				w.bridgedCalls.Add(1)
 				defer w.bridgedCalls.Add(-1)
 			}

@@ -28,6 +28,7 @@ import (
 	"quoin.dev/server/member"
 	"quoin.dev/server/metrics"
 	"quoin.dev/server/oneport"
+	"quoin.dev/server/overload"
 	"quoin.dev/server/probe"
 	"quoin.dev/server/rpc"
 )
@@ -170,7 +171,7 @@ func (s *Server) openStandIn() error {
 	in.serveClients = sync.OnceFunc(func() {
 		p := s.repairs.Status().Current
 		afterRepair.Store(p != nil && p.Kind != damage.Outvoted)
-		serve(s.clients.grpc, oneport.Options{NoHTTP: len(s.clients.http) > 0, Hold: s.holdsClients}, orGRPC(in.grpc, guarded))
+		serve(s.clients.grpc, oneport.Options{NoHTTP: len(s.clients.http) > 0, Hold: s.holdsClients}, overload.OrGRPC(in.grpc, guarded))
 		serve(s.clients.http, oneport.Options{NoGRPC: true}, guarded)
 	})
 	serve(s.clients.metrics, oneport.Options{NoGRPC: true}, s.refuseForeignPages(mux))

@@ -22,6 +22,7 @@ import (
 	"quoin.dev/pkg/tlsfiles/certtest"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/overload"
 )
 
 // secured are settings whose ports want certificates of the authority.
@@ -176,7 +177,7 @@ func TestMemberWithCertificatesOfItsOwn(t *testing.T) {
 
 // A pool may finish its handshakes long before its first requests.
 func TestUnusedConnectionsOfAPoolStayOpen(t *testing.T) {
-	if files, _ := openFilesLimit(); files < 4096 {
+	if files, _ := overload.OpenFilesLimit(); files < 4096 {
 		t.Skip("needs 4096 open files")
 	}
 	w, ca := NewWithT(t), certtest.New(t, "ca")

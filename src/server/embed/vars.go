@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 
+	"quoin.dev/server/overload"
 	"quoin.dev/server/webguard"
 )
 
@@ -24,7 +25,7 @@ func (s *Server) serveVars(w http.ResponseWriter, r *http.Request) {
 	if status, err := json.Marshal(s.Member.RaftStatus()); err == nil {
 		vars["raft.status"] = status
 	}
-	if limit, ok := openFilesLimit(); ok {
+	if limit, ok := overload.OpenFilesLimit(); ok {
 		vars["file_descriptor_limit"] = json.RawMessage(fmt.Sprint(limit))
 	}
 	w.Header().Set("Content-Type", "application/json; charset=utf-8")

@@ -58,6 +58,9 @@ func (t *top) register(s grpc.ServiceRegistrar) {
 // request and no response counts as a request; a call with both attributes the response to the request's keys. observe keeps no
 // reference to its arguments.
 func (t *top) observe(ctx context.Context, method string, request, response any, bytesIn, bytesOut int, took time.Duration, memoryBytes int64) {
+	if t == nil { // a proxy does not track usage
+		return
+	}
 	stream := false
 	switch method {
 	case usagepb.Usage_Top_FullMethodName, usagepb.Usage_Space_FullMethodName:

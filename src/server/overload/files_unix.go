@@ -1,11 +1,11 @@
 //go:build unix
 
-package embed
+package overload
 
 import "syscall"
 
-// openFilesLimit is how many files this process may have open.
-func openFilesLimit() (limit uint64, ok bool) {
+// OpenFilesLimit is how many files this process may have open.
+func OpenFilesLimit() (limit uint64, ok bool) {
 	var l syscall.Rlimit
 	err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l)
 	return l.Cur, err == nil

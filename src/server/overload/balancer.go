@@ -1,4 +1,4 @@
-package embed
+package overload
 
 import (
 	"context"
@@ -13,14 +13,15 @@ import (
 	"quoin.dev/server/internal/limits/budget"
 )
 
-func isGRPC(r *http.Request) bool {
+// IsGRPC reports whether an HTTP request is a gRPC call.
+func IsGRPC(r *http.Request) bool {
 	return r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc")
 }
 
-// orGRPC serves the gRPC calls that reach the HTTP server, as those of a load balancer do.
-func orGRPC(server *grpc.Server, next http.Handler) http.Handler {
+// OrGRPC serves the gRPC calls that reach the HTTP server, as those of a load balancer do.
+func OrGRPC(server *grpc.Server, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
-		if !isGRPC(r) {
+		if !IsGRPC(r) {
 			next.ServeHTTP(out, r)
 			return
 		}

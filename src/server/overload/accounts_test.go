@@ -1,8 +1,7 @@
-package embed
+package overload
 
 import (
 	"context"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -21,9 +20,7 @@ func TestWebSocketCountsAsAConnection(t *testing.T) {
 			<-socket.CloseRead(r.Context()).Done()
 		}
 	}))
-	server.Config.HTTP2 = new(http.HTTP2Config)
-	server.Config.ConnContext = func(ctx context.Context, _ net.Conn) context.Context { return ctx }
-	account(server.Config, b)
+	Account(server.Config, b)
 	server.Start()
 	defer server.Close()
 	usedBytes := func() int64 { return b.Stats().UsedBytes[budget.Connections] }
@@ -45,8 +42,7 @@ func TestPagesOfOneHTTP2ConnectionAreCharged(t *testing.T) {
 		<-r.Context().Done()
 	}))
 	server.EnableHTTP2, server.Config.HTTP2 = true, &http.HTTP2Config{MaxConcurrentStreams: 100_000}
-	server.Config.ConnContext = func(ctx context.Context, _ net.Conn) context.Context { return ctx }
-	account(server.Config, b)
+	Account(server.Config, b)
 	server.StartTLS()
 	defer server.Close()
 	ctx, cancel := context.WithCancel(t.Context())

@@ -1,6 +1,7 @@
-package embed
+package overload
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/http"
@@ -12,16 +13,20 @@ import (
 	"quoin.dev/server/internal/limits/budget"
 )
 
-// account gives each connection of an HTTP server an account in the memory budget.
-func account(server *http.Server, b *budget.Budget) {
+// Account gives each connection of an HTTP server an account in the memory budget.
+func Account(server *http.Server, b *budget.Budget) {
 	// A request may send one window before it is admitted.
+	server.HTTP2 = cmp.Or(server.HTTP2, new(http.HTTP2Config))
 	server.HTTP2.MaxReceiveBufferPerStream = int(b.WindowBytes())
 	server.MaxHeaderBytes = min(int(b.WindowBytes()), http.DefaultMaxHeaderBytes)
 	base := server.ConnContext
 	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
 		client := b.NewClient(conn)
 		client.MarkProxy() // an HTTP client cannot be told from one
-		return budget.WithClient(base(ctx, conn), client)
+		if base != nil {
+			ctx = base(ctx, conn)
+		}
+		return budget.WithClient(ctx, client)
 	}
 	handler := server.Handler
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
