@@ -2,6 +2,7 @@ package command
 
 import (
 	"fmt"
+	"math"
 	"net"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 
 	"quoin.dev/pkg/tlsfiles"
 	"quoin.dev/proxy/gateway"
+	"quoin.dev/server/overload"
 )
 
 // gatewayFlags are those of etcd's gateway, with its names and defaults.
@@ -65,6 +67,8 @@ func (a *app) runGateway(f gatewayFlags, log *zap.Logger) error {
 			return fmt.Errorf("--trusted-ca-file: %w", err)
 		}
 	}
+	overload.OwnProcess()
+	o.MaxConnections = int(min(overload.LimitBytes()/gateway.ConnectionBytes, math.MaxInt32))
 	ctx, stop := a.untilSignal()
 	defer stop()
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", f.listen)

@@ -10,6 +10,7 @@ import (
 	"quoin.dev/pkg/gctune"
 
 	"quoin.dev/proxy/grpcproxy"
+	"quoin.dev/server/overload"
 )
 
 // stopTimeout is how long in-flight calls may continue after the first signal.
@@ -89,6 +90,7 @@ func (a *app) grpcProxyStartCommand() *cobra.Command {
 func (a *app) runGRPCProxy(o grpcproxy.Options) error {
 	ctx, release := a.untilSignal()
 	defer release()
+	overload.OwnProcess()
 	proxy, err := startUnlessStopped(ctx, o)
 	if proxy == nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"quoin.dev/pkg/tlsutil"
 	"quoin.dev/pkg/transport"
 	v2 "quoin.dev/proxy/v2"
+	"quoin.dev/server/overload"
 	"quoin.dev/storage/v2layout"
 )
 
@@ -106,9 +107,17 @@ func (a *app) serveV2(s v2Settings) error {
 		scheme = "https"
 	}
 	s.clients.Logger = log
-	l, err := transport.NewListener(s.listen, scheme, &s.clients)
+	overload.OwnProcess()
+	s.Guard = overload.New(0, log)
+	go s.Guard.Run(ctx)
+	l, err := new(net.ListenConfig).Listen(ctx, "tcp", s.listen)
 	if err != nil {
 		return err
+	}
+	if l = s.Guard.LimitClients(l); !s.clients.Empty() {
+		if l, err = transport.NewTLSListener(l, &s.clients); err != nil {
+			return err
+		}
 	}
 	server, err := v2.New(s.Config)
 	if err != nil {

@@ -38,6 +38,10 @@ const (
 	logFirst, logThereafter = 10, 1000
 )
 
+// ConnectionBytes is the memory to plan for a client: its goroutines, two sockets and two pipes, and room for garbage. The kernel holds
+// the data in transit.
+const ConnectionBytes = 48 << 10
+
 // Resolver performs DNS lookups, like net.Resolver.
 type Resolver interface {
 	LookupSRV(ctx context.Context, service, proto, name string) (string, []*net.SRV, error)

@@ -16,8 +16,12 @@ import (
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/status"
 
+	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
 	"quoin.dev/pkg/tlsfiles"
+
+	"quoin.dev/proxy/internal/sized"
+	"quoin.dev/server/overload"
 )
 
 const (
@@ -40,12 +44,13 @@ type cluster struct {
 	files *tlsfiles.Store // if nil, only endpoints that require TLS use it
 	log   *zap.Logger
 
+	windowBytes    int32
 	connectTimeout time.Duration
 	leased         client.KV // nil without Options.LeasingPrefix
 }
 
-func openCluster(o ClusterOptions, log *zap.Logger) (*cluster, error) {
-	c := &cluster{log: log, connectTimeout: cmp.Or(o.connectTimeout, connectTimeout)}
+func openCluster(o ClusterOptions, guard *overload.Guard, log *zap.Logger) (*cluster, error) {
+	c := &cluster{log: log, connectTimeout: cmp.Or(o.connectTimeout, connectTimeout), windowBytes: guard.WindowBytes()}
 	endpoints, err := o.endpoints(context.Background())
 	if err != nil {
 		return nil, err
@@ -66,6 +71,9 @@ func openCluster(o ClusterOptions, log *zap.Logger) (*cluster, error) {
 			return nil, err
 		}
 		cfg.GetTLS = c.tls
+	}
+	if err := sized.Configure(&cfg, guard.LimitBytes(), c.windowBytes); err != nil {
+		return nil, err
 	}
 	if c.Client, err = client.New(cfg); err != nil {
 		return nil, err
@@ -116,7 +124,8 @@ func (c *cluster) Invoke(ctx context.Context, method string, request, response a
 	if err := c.waitConnected(ctx); err != nil {
 		return err
 	}
-	return c.conn.Invoke(ctx, method, request, response, opts...)
+	_, raw := response.(*message)
+	return c.conn.Invoke(charged(ctx, method, !raw), method, request, response, opts...)
 }
 
 // NewStream implements grpc.ClientConnInterface.
@@ -124,7 +133,11 @@ func (c *cluster) NewStream(ctx context.Context, desc *grpc.StreamDesc, method s
 	if err := c.waitConnected(ctx); err != nil {
 		return nil, err
 	}
-	return c.conn.NewStream(ctx, desc, method, opts...)
+	bulk := method == pb.KV_RangeStream_FullMethodName || method == pb.Maintenance_Snapshot_FullMethodName
+	if bulk && !overload.CallOf(ctx).Keep(int64(c.windowBytes)) { // the window fills at once if the client does not read
+		return nil, overload.ErrBusy
+	}
+	return c.conn.NewStream(charged(ctx, method, false), desc, method, opts...)
 }
 
 // waitConnected waits for a connection to a member. On timeout it returns Unavailable with the cause. The request was not sent,

@@ -33,9 +33,14 @@ func longLived(info *grpc.StreamServerInfo) bool {
 	return info.IsClientStream
 }
 
+// waitsForOthers reports whether a unary method may wait for other clients, without a bound.
+func waitsForOthers(method string) bool {
+	return method == v3lockpb.Lock_Lock_FullMethodName || method == v3electionpb.Election_Campaign_FullMethodName
+}
+
 // unary is a grpc.UnaryServerInterceptor.
 func (d drain) unary(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	if info.FullMethod != v3lockpb.Lock_Lock_FullMethodName && info.FullMethod != v3electionpb.Election_Campaign_FullMethodName {
+	if !waitsForOthers(info.FullMethod) {
 		return handler(ctx, request)
 	}
 	waiting, cancel := context.WithCancel(ctx)
@@ -82,7 +87,7 @@ func (p *Proxy) counted(next http.Handler) http.Handler {
 	})
 }
 
-// drainGRPC is GracefulStop. That aborts the calls of orGRPC and disconnects the JSON gateway, so it first waits for HTTP requests,
+// drainGRPC is GracefulStop. That aborts the calls of OrGRPC and disconnects the JSON gateway, so it first waits for HTTP requests,
 // until ctx ends.
 func (p *Proxy) drainGRPC(ctx context.Context) {
 	for p.httpRequests.Load() > 0 && ctx.Err() == nil {

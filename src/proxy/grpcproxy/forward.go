@@ -7,21 +7,19 @@ import (
 
 	"google.golang.org/grpc"
 
+	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 
 	"quoin.dev/proxy/caller"
+	"quoin.dev/server/overload"
 )
-
-// rawCodec makes a call to the cluster send and receive a *message.
-var rawCodec = grpc.ForceCodecV2(codec{})
 
 // forwarder forwards calls to the cluster.
 type forwarder struct {
 	cluster *cluster
+	reads   *reads
 	// maxRequestBytes bounds a request, as the same limit does at a member.
 	maxRequestBytes int
-	// onRevision is called with the revision of each unary response.
-	onRevision func(revision int64)
 	// rewrites change the messages of methods whose keys are in a namespace.
 	rewrites map[string]rewrite
 }
@@ -72,14 +70,21 @@ func (f *forwarder) unary(method string) grpc.MethodHandler {
 		if request.data.Len() > f.maxRequestBytes {
 			return nil, rpctypes.ErrGRPCRequestTooLarge
 		}
+		if method == pb.KV_Range_FullMethodName {
+			return f.reads.serve(ctx, request)
+		}
+		if waitsForOthers(method) {
+			if err := overload.CallOf(ctx).Park(); err != nil {
+				return nil, err
+			}
+		}
 		if err := apply(change.request, request); err != nil {
 			return nil, err
 		}
 		response := new(message)
-		if err := f.cluster.Invoke(caller.Forward(ctx), method, request, response, rawCodec); err != nil {
+		if err := f.cluster.Invoke(caller.Forward(ctx), method, request, response); err != nil {
 			return nil, err
 		}
-		f.onRevision(revisionOf(response.data))
 		return response, apply(change.response, response)
 	}
 	info := &grpc.UnaryServerInfo{FullMethod: method}
@@ -104,7 +109,7 @@ func (f *forwarder) stream(method string, desc *grpc.StreamDesc) grpc.StreamHand
 	return func(_ any, down grpc.ServerStream) error {
 		ctx, cancel := context.WithCancel(caller.Forward(down.Context()))
 		defer cancel()
-		up, err := f.cluster.NewStream(ctx, desc, method, rawCodec)
+		up, err := f.cluster.NewStream(ctx, desc, method)
 		if err != nil {
 			return err
 		}

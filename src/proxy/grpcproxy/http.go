@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
-	"google.golang.org/grpc"
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/api/version"
+	"quoin.dev/pkg/scrape"
 
 	"quoin.dev/server/gateway"
 	"quoin.dev/server/probe"
@@ -31,7 +31,7 @@ const (
 	// so that consecutive scrapes get the counters of one member.
 	fetchHedge = time.Second
 	// fetchMaxBytes bounds a response. A member's metrics take about a quarter of a megabyte.
-	fetchMaxBytes = 64 << 20
+	fetchMaxBytes = 16 << 20
 )
 
 // handler returns the HTTP handler of the client port.
@@ -63,21 +63,10 @@ func (p *Proxy) metricsHandler() *http.ServeMux {
 		r.URL.Path = "/health"
 		mux.ServeHTTP(w, r)
 	})
-	mux.Handle("/proxy/metrics", promhttp.HandlerFor(p.metrics, promhttp.HandlerOpts{}))
-	mux.HandleFunc("/metrics", p.serveFromMember)
-	mux.HandleFunc("/version", p.serveVersion)
+	mux.Handle("/proxy/metrics", scrape.InTurn(promhttp.HandlerFor(p.metrics, promhttp.HandlerOpts{})))
+	mux.Handle("/metrics", scrape.InTurn(http.HandlerFunc(p.serveFromMember)))
+	mux.Handle("/version", scrape.InTurn(http.HandlerFunc(p.serveVersion)))
 	return mux
-}
-
-// orGRPC serves gRPC requests on a connection whose first request was plain HTTP. A reverse proxy may mix the two.
-func orGRPC(server *grpc.Server, next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
-			server.ServeHTTP(w, r)
-			return
-		}
-		next.ServeHTTP(w, r)
-	})
 }
 
 // clusterHealth backs the health probes. The proxy is live as long as it responds, and ready when the cluster responds. Liveness

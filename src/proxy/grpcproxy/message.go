@@ -1,9 +1,9 @@
 package grpcproxy
 
 import (
-	"google.golang.org/grpc/mem"
+	"slices"
 
-	"quoin.dev/pkg/vtcodec"
+	"google.golang.org/grpc/mem"
 )
 
 // message is an encoded message. The proxy forwards the raw bytes of messages that it need not inspect.
@@ -22,17 +22,16 @@ func (m *message) MarshalBuffers() (mem.BufferSlice, error) {
 	return m.data, nil
 }
 
-func (m *message) free() { m.data.Free() }
-
-// codec extends vtcodec.Codec to unmarshal into a *message.
-type codec struct{ vtcodec.Codec }
-
-// Unmarshal implements encoding.CodecV2.
-func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
-	if m, ok := v.(*message); ok {
-		data.Ref()
-		m.data = data
-		return nil
-	}
-	return c.Codec.Unmarshal(data, v)
+// UnmarshalBuffers implements vtcodec.BufferUnmarshaler.
+func (m *message) UnmarshalBuffers(data mem.BufferSlice) {
+	data.Ref()
+	m.data = data
 }
+
+// share returns another message with the same bytes.
+func (m *message) share() *message {
+	m.data.Ref()
+	return &message{data: slices.Clone(m.data)}
+}
+
+func (m *message) free() { m.data.Free() }

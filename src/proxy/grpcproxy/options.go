@@ -37,6 +37,9 @@ type Options struct {
 	// Ordering keeps serializable reads from going back in time, see package ordering.
 	Ordering bool
 
+	// MemoryBytes is the memory that the proxy may use; 0 = the limit of its cgroup, or the memory of the machine. It has no flag.
+	MemoryBytes int64
+
 	MaxConcurrentStreams uint32
 	// KeepAliveMinTime is the minimum time between a client's pings. The proxy pings a client that is idle for KeepAliveInterval,
 	// and waits KeepAliveTimeout for the ack. It never pings if either of these two is 0.

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io/fs"
+	"math"
 	"net"
 	"net/http"
 	"net/url"
@@ -22,6 +23,7 @@ import (
 
 	"quoin.dev/server/gate"
 	"quoin.dev/server/oneport"
+	"quoin.dev/server/overload"
 )
 
 // port is a listening port of the proxy.
@@ -33,8 +35,8 @@ type port struct {
 
 func (p *port) close() { _ = p.Close() }
 
-// listen opens a port, with TLS unless secure is nil.
-func listen(network, address string, secure *tlsfiles.Store, o oneport.Options) (*port, error) {
+// listen opens a port, with TLS unless secure is nil. limit bounds its connections.
+func listen(network, address string, secure *tlsfiles.Store, limit func(net.Listener) net.Listener, o oneport.Options) (*port, error) {
 	if info, err := os.Lstat(address); network == "unix" && err == nil && info.Mode().Type() == fs.ModeSocket {
 		_ = os.Remove(address) // a killed proxy left it behind; if it stays, Listen reports that
 	}
@@ -42,15 +44,16 @@ func listen(network, address string, secure *tlsfiles.Store, o oneport.Options) 
 	if err != nil {
 		return nil, err
 	}
-	admission := gate.Options{Endpoint: "client", Logger: o.Logger}
+	o.MaxUndecided = math.MaxInt // limit bounds all connections
+	admission := gate.Options{Endpoint: "client", MaxWaiting: math.MaxInt, Logger: o.Logger}
 	if secure != nil {
 		admission.TLS, admission.Tracker = secure.Server(), secure
 	}
-	return &port{Port: oneport.New(gate.New(l, admission), o), secure: secure != nil}, nil
+	return &port{Port: oneport.New(gate.New(limit(l), admission), o), secure: secure != nil}, nil
 }
 
 // listenURL opens the port of --metrics-addr. Like etcd's proxy, it serves plain HTTP for any scheme that it does not know.
-func listenURL(text string, secure *tlsfiles.Store, log *zap.Logger) (*port, error) {
+func listenURL(text string, secure *tlsfiles.Store, guard *overload.Guard, log *zap.Logger) (*port, error) {
 	full := text
 	if !strings.Contains(text, "//") {
 		full = "//" + text
@@ -75,7 +78,7 @@ func listenURL(text string, secure *tlsfiles.Store, log *zap.Logger) (*port, err
 	case secure == nil:
 		return nil, fmt.Errorf("--metrics-addr=%s requires --cert-file and --key-file, or --auto-tls", text)
 	}
-	p, err := listen(network, address, secure, oneport.Options{NoGRPC: true, Logger: log})
+	p, err := listen(network, address, secure, guard.LimitMetrics, oneport.Options{NoGRPC: true, Logger: log})
 	if err != nil {
 		return nil, fmt.Errorf("--metrics-addr: %w", err)
 	}

@@ -1,8 +1,11 @@
 // Package grpcproxy serves the gRPC API of a cluster at one address, for any number of clients over few connections.
 //
 // The proxy forwards calls as raw bytes through one cluster client, which balances them across the members. It decodes only what
-// it must: reads and watches, which packages reads and watches share among clients; the member list; and, with a namespace, every
+// it must: watches, which package watches shares among clients; the member list; and, with a namespace, every
 // message that contains a key. The cluster authenticates callers; the proxy only forwards their tokens (identity.go).
+//
+// Calls are admitted by a member's memory budget. The size of a response is not known before the cluster sends it, so a call waits
+// for that memory between the length and the rest of the message (memory.go).
 //
 // This package is part of quoin's implementation and is not meant for import by other programs.
 package grpcproxy
@@ -16,7 +19,6 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
@@ -30,10 +32,10 @@ import (
 	"quoin.dev/api/v3lockpb"
 	"quoin.dev/client/naming/endpoints"
 
-	"quoin.dev/proxy/reads"
 	"quoin.dev/proxy/watches"
 	"quoin.dev/server/gateway"
 	"quoin.dev/server/oneport"
+	"quoin.dev/server/overload"
 )
 
 // Limits and sizes, following those of a member.
@@ -43,11 +45,7 @@ const (
 	// fallbackSendBytes is the limit of etcd's proxy with --max-send-bytes=0.
 	fallbackSendBytes = 2 << 20
 	// jsonSizeFactor is how many times larger a JSON message may be than a gRPC message.
-	jsonSizeFactor   = 2
-	writeBufferBytes = 64 << 10
-	readBufferBytes  = 16 << 10
-	headerListBytes  = 64 << 10
-	handshakeTimeout = 10 * time.Second
+	jsonSizeFactor = 2
 	// streamWorkers is the number of long-lived goroutines that serve requests; their stacks have already grown. They block on
 	// the cluster, so the proxy has more of them than a member.
 	streamWorkers = 512
@@ -57,6 +55,7 @@ const (
 type Proxy struct {
 	o       Options
 	log     *zap.Logger
+	guard   *overload.Guard
 	cluster *cluster
 	members *memberServer
 	health  *health.Server
@@ -94,6 +93,8 @@ func Start(o Options) (*Proxy, error) {
 }
 
 func (p *Proxy) start() error {
+	p.guard = overload.New(p.o.MemoryBytes, p.log)
+	p.loops.Go(func() { p.guard.Run(p.stopping) })
 	secure, err := openTLS(p.o.TLS, p.o.ListenAddr, p.log)
 	if err != nil {
 		return err
@@ -101,17 +102,17 @@ func (p *Proxy) start() error {
 	if secure != nil {
 		p.loops.Go(func() { secure.EnforceCRL(p.stopping.Done()) })
 	}
-	if p.client, err = listen("tcp", p.o.ListenAddr, secure, oneport.Options{Logger: p.log}); err != nil {
+	if p.client, err = listen("tcp", p.o.ListenAddr, secure, p.guard.LimitClients, oneport.Options{Logger: p.log}); err != nil {
 		return err
 	}
 	p.closers = append(p.closers, p.client.close)
 	if p.o.MetricsAddr != "" {
-		if p.metricsPort, err = listenURL(p.o.MetricsAddr, secure, p.log); err != nil {
+		if p.metricsPort, err = listenURL(p.o.MetricsAddr, secure, p.guard, p.log); err != nil {
 			return err
 		}
 		p.closers = append(p.closers, p.metricsPort.close)
 	}
-	if p.cluster, err = openCluster(p.o.Cluster, p.log); err != nil {
+	if p.cluster, err = openCluster(p.o.Cluster, p.guard, p.log); err != nil {
 		return err
 	}
 	p.closers = append(p.closers, func() { _ = p.cluster.Close() })
@@ -122,7 +123,10 @@ func (p *Proxy) start() error {
 	p.closers = append(p.closers, end)
 	p.members = newMemberServer(p.cluster, cmp.Or(p.o.AdvertiseURL, p.client.Addr().String()))
 	p.serveGRPC()
-	if p.gateway, err = gateway.New(p.grpc, gateway.Options{MaxMessageBytes: jsonSizeFactor * (p.o.Cluster.MaxSendBytes + overheadBytes)}); err != nil {
+	p.gateway, err = gateway.New(p.grpc, gateway.Options{
+		MaxMessageBytes: jsonSizeFactor * (p.o.Cluster.MaxSendBytes + overheadBytes), UnadmittedBytes: p.guard.LimitBytes() / 16,
+	})
+	if err != nil {
 		return err
 	}
 	return p.run()
@@ -135,47 +139,46 @@ func (p *Proxy) serveGRPC() {
 		log = p.log
 	}
 	p.calls = newCalls(p.metrics, log)
-	p.grpc = grpc.NewServer(
-		grpc.Creds(clientCredentials{oneport.Credentials()}),
-		grpc.ForceServerCodecV2(codec{}),
-		grpc.ChainUnaryInterceptor(p.calls.unary, identifyUnary, drain{p.stopping}.unary),
-		grpc.ChainStreamInterceptor(p.calls.stream, identifyStream, drain{p.stopping}.stream),
-		grpc.ConnectionTimeout(handshakeTimeout),
-		grpc.MaxRecvMsgSize(p.o.Cluster.MaxSendBytes+overheadBytes),
-		grpc.MaxSendMsgSize(1<<31-1),
-		grpc.MaxHeaderListSize(headerListBytes),
-		grpc.MaxConcurrentStreams(p.o.MaxConcurrentStreams),
-		grpc.WriteBufferSize(writeBufferBytes),
-		grpc.ReadBufferSize(readBufferBytes),
-		grpc.StaticStreamWindowSize(oneport.StreamWindowBytes),
-		grpc.StaticConnWindowSize(oneport.ConnWindowBytes),
-		grpc.NumStreamWorkers(streamWorkers),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: p.o.KeepAliveMinTime}),
-		grpc.KeepaliveParams(p.o.keepaliveParams()),
-	)
-	p.registerServices()
-	healthpb.RegisterHealthServer(p.grpc, healthServer{p.health, healthpb.NewHealthClient(p.cluster)})
+	var registrar grpc.ServiceRegistrar
+	p.grpc, registrar = p.guard.NewGRPCServer(overload.GRPCOptions{
+		Credentials: clientCredentials{oneport.Credentials()}, MaxMessageBytes: p.o.Cluster.MaxSendBytes + overheadBytes,
+		KeepAliveMinTime: p.o.KeepAliveMinTime, Logger: p.log,
+		Additional: []grpc.ServerOption{
+			grpc.ChainUnaryInterceptor(p.calls.unary, identifyUnary, drain{p.stopping}.unary),
+			grpc.ChainStreamInterceptor(p.calls.stream, identifyStream, drain{p.stopping}.stream),
+			grpc.MaxConcurrentStreams(p.o.MaxConcurrentStreams),
+			grpc.StaticConnWindowSize(oneport.ConnWindowBytes),
+			grpc.NumStreamWorkers(streamWorkers),
+			grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: p.o.KeepAliveMinTime}),
+			grpc.KeepaliveParams(p.o.keepaliveParams()),
+		},
+	})
+	p.registerServices(registrar)
+	healthpb.RegisterHealthServer(registrar, healthServer{p.health, healthpb.NewHealthClient(p.cluster)})
 	p.setHealth(false)
 	p.calls.initMethods(p.grpc.GetServiceInfo())
 }
 
 // registerServices registers the API of the cluster.
-func (p *Proxy) registerServices() {
+func (p *Proxy) registerServices(registrar grpc.ServiceRegistrar) {
 	keys, watch := p.cluster.kvClient(&p.o), p.cluster.watchClient(p.o.Namespace)
-	var shared cacheMetrics
-	sharedReads := reads.New(reads.Options{KV: countedKV{keys, &shared}, Watch: watch, Logger: p.log})
-	sharedWatches := watches.New(watches.Options{KV: keys, Watch: watch, Logger: p.log})
-	p.closers = append(p.closers, sharedReads.Close, sharedWatches.Close)
-	shared.register(p.metrics, sharedReads, sharedWatches)
-	own := p.ownMethods(countedReads{sharedReads, &shared}, sharedWatches)
-	f := &forwarder{
-		cluster: p.cluster, maxRequestBytes: p.o.Cluster.MaxSendBytes, onRevision: sharedReads.Saw, rewrites: namespaceRewrites(p.o.Namespace),
+	sharedReads := &reads{cluster: p.cluster}
+	if p.o.changesKV() {
+		sharedReads.wrapped = keys
 	}
+	sharedWatches := watches.New(watches.Options{
+		KV: keys, Watch: watch, Logger: p.log,
+		HistoryBytes: int(min(p.guard.LimitBytes()/historyDivisor, maxHistoryBytes)), Balance: p.guard.Balance,
+	})
+	p.closers = append(p.closers, sharedWatches.Close)
+	registerCacheMetrics(p.metrics, sharedReads, sharedWatches)
+	own := p.ownMethods(keys, sharedWatches)
+	f := &forwarder{cluster: p.cluster, reads: sharedReads, maxRequestBytes: p.o.Cluster.MaxSendBytes, rewrites: namespaceRewrites(p.o.Namespace)}
 	for _, desc := range []*grpc.ServiceDesc{
 		&pb.KV_ServiceDesc, &pb.Watch_ServiceDesc, &pb.Lease_ServiceDesc, &pb.Cluster_ServiceDesc, &pb.Maintenance_ServiceDesc,
 		&pb.Auth_ServiceDesc, &v3electionpb.Election_ServiceDesc, &v3lockpb.Lock_ServiceDesc,
 	} {
-		p.grpc.RegisterService(f.service(desc, own[desc.ServiceName]), struct{}{})
+		registrar.RegisterService(f.service(desc, own[desc.ServiceName]), struct{}{})
 	}
 }
 
@@ -207,7 +210,7 @@ func (p *Proxy) run() error {
 	if interval := p.o.Cluster.AutoSyncInterval; interval > 0 {
 		p.loops.Go(func() { p.cluster.logEndpoints(p.stopping, min(interval, endpointsLogInterval)) })
 	}
-	p.serve(p.client, p.counted(orGRPC(p.grpc, p.handler())))
+	p.serve(p.client, p.counted(overload.OrGRPC(p.grpc, p.handler())))
 	// Scripts that start etcd's proxy wait for this message.
 	p.log.Info("started gRPC proxy", zap.Stringer("address", p.client.Addr()), zap.Bool("tls", p.client.secure))
 	if p.metricsPort != nil {
@@ -220,6 +223,7 @@ func (p *Proxy) run() error {
 func (p *Proxy) serve(at *port, handler http.Handler) {
 	at.http = oneport.NewHTTPServer(handler, p.o.MaxConcurrentStreams)
 	at.http.ErrorLog = zap.NewStdLog(p.log)
+	p.guard.Account(at.http)
 	for l, serve := range map[net.Listener]func(net.Listener) error{at.GRPC: p.grpc.Serve, at.HTTP: at.http.Serve} {
 		p.loops.Go(func() {
 			if err := serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"quoin.dev/client"
+	"quoin.dev/proxy/internal/sized"
 	"quoin.dev/proxy/v2/store"
 )
 
@@ -46,17 +46,13 @@ func (s *Server) keys(w http.ResponseWriter, r *http.Request) {
 
 // answer serves a request that does not wait.
 func (s *Server) answer(w http.ResponseWriter, r *http.Request, a *account, q *query) *store.Error {
-	withTimeout := context.WithTimeout
-	if q.Action == store.Get && q.Recursive { // a tree can have any size
-		withTimeout = client.WithStallTimeout
-	}
-	ctx, cancel := withTimeout(r.Context(), s.RequestTimeout)
-	defer cancel()
 	var e *store.Event
 	var err error
 	if q.Action == store.Get {
-		e, err = a.store.Get(ctx, q.Path, q.Recursive)
+		e, err = s.get(r.Context(), a, q)
 	} else {
+		ctx, cancel := context.WithTimeout(r.Context(), s.RequestTimeout)
+		defer cancel()
 		e, err = a.store.Change(ctx, q.Request)
 	}
 	s.stats.count(q.Action, err == nil)
@@ -126,7 +122,10 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request, a *account, q *que
 	default:
 		return store.NewError(store.RaftInternal, "too many waiting clients")
 	}
-	ctx, cancel := context.WithCancel(r.Context())
+	if call := callOf(r.Context()); call.Park() != nil || !call.Keep(waitBytes) {
+		return store.NewError(store.RaftInternal, "too many waiting clients for the memory of this server")
+	}
+	ctx, cancel := context.WithCancel(sized.WithAdmit(r.Context(), nil)) // its watch shares a stream with others
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
 	begun, err := func() (*store.Waiter, error) {

@@ -22,6 +22,8 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/client"
+	"quoin.dev/proxy/internal/sized"
+	"quoin.dev/server/overload"
 	"quoin.dev/storage/v2layout"
 )
 
@@ -49,6 +51,9 @@ type Config struct {
 	MaxRequestBytes int64
 	// MaxWaits bounds how many clients wait at a time. 0 = 10,000.
 	MaxWaits int
+
+	// Guard bounds the memory of requests. Its owner runs it. nil sets no bound.
+	Guard *overload.Guard
 
 	Logger *zap.Logger
 }
@@ -87,8 +92,13 @@ func New(c Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.Guard != nil {
+		if err := sized.Configure(&c.Cluster, c.Guard.LimitBytes(), c.Guard.WindowBytes()); err != nil {
+			return nil, err
+		}
+	}
 	s := &Server{Config: c, layout: layout, users: newUsers(c.Cluster, layout), waits: make(chan struct{}, c.MaxWaits), started: time.Now()}
-	handler, err := s.guarded(s.routes())
+	handler, err := s.guarded(s.admitted(s.routes()))
 	if err != nil {
 		return nil, err
 	}
@@ -100,6 +110,9 @@ func New(c Config) (*Server, error) {
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	errorLog, _ := zap.NewStdLogAt(c.Logger, zap.DebugLevel) // for connection errors; fails only for an unknown level
 	s.http = &http.Server{Handler: handler, ReadHeaderTimeout: headerTimeout, IdleTimeout: 5 * time.Minute, ErrorLog: errorLog}
+	if c.Guard != nil {
+		c.Guard.Account(s.http)
+	}
 	s.work.Go(s.sweep)
 	return s, nil
 }

@@ -58,7 +58,7 @@ type termination struct {
 
 func (s *Server) newFeed(src source, md metadata.MD, next int64, late bool) *feed {
 	f := &feed{
-		server: s, source: src, catchUp: late, seen: next - 1, history: history{from: next},
+		server: s, source: src, catchUp: late, seen: next - 1, history: history{memory: &s.memory, from: next},
 		retry: make(chan struct{}, 1), room: make(chan struct{}, 1), gotProgress: make(chan struct{}, 1),
 	}
 	f.ctx, f.cancel = context.WithCancel(metadata.NewOutgoingContext(s.ctx, md))
@@ -99,6 +99,27 @@ func (f *feed) unused() bool {
 	return len(f.readers) == 0
 }
 
+// stop ends a feed without readers, and releases its events.
+func (f *feed) stop() {
+	f.cancel()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.history.evictBefore(f.history.end())
+}
+
+// trim evicts the events that no reader is about to get. One whose client has stalled gets them from the cluster again.
+func (f *feed) trim() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	keep := f.history.end()
+	for _, w := range f.readers {
+		if w.cursor < keep && !w.stream.stalled() {
+			keep = w.cursor
+		}
+	}
+	f.history.evictBefore(keep)
+}
+
 // share turns a catch-up feed into a shared feed, which does not wait for its readers.
 func (f *feed) share() {
 	f.mu.Lock()
@@ -133,7 +154,7 @@ type readResult struct {
 }
 
 // read returns a watcher's unread events and advances its cursor.
-func (f *feed) read(w *watcher) readResult {
+func (f *feed) read(w *watcher, maxBytes int) readResult {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if w.cursor < f.history.first {
@@ -144,7 +165,7 @@ func (f *feed) read(w *watcher) readResult {
 	}
 	var n readResult
 	if w.cursor < f.history.end() {
-		b := f.history.read(w.cursor)
+		b := f.history.read(w.cursor, maxBytes)
 		w.cursor += uint64(len(b))
 		for len(b) > 0 && b[0].revision < w.next { // the watcher starts later, or got them from another feed
 			b = b[1:]
@@ -187,6 +208,9 @@ func (f *feed) publish(batches []*batch) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.ctx.Err() != nil { // it has no readers, and its history is released
+		return
+	}
 	most := f.server.historyBytes()
 	for _, b := range batches {
 		keep := f.history.end()

@@ -25,7 +25,8 @@ func (s *Server) historyBytes() int {
 }
 
 // attach assigns a watcher to a feed. now is a revision that the cluster has reached, or 0 if the watcher is behind.
-func (s *Server) attach(w *watcher, src source, md metadata.MD, now int64) {
+// It reports whether it has started a feed.
+func (s *Server) attach(w *watcher, src source, md metadata.MD, now int64) (started bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	of := s.sources[src]
@@ -37,20 +38,21 @@ func (s *Server) attach(w *watcher, src source, md metadata.MD, now int64) {
 		// A new watcher depends on this feed, so skip any backoff and check that the member still responds.
 		signal(of.shared.retry)
 		of.shared.requestProgress(nil)
-		return
+		return false
 	}
 	if of.shared == nil && now > 0 && w.next > now {
 		of.shared = s.startFeed(w, src, md, now+1, false)
-		return
+		return true
 	}
 	for _, f := range of.catchUp {
 		if f.join(w) {
-			return
+			return false
 		}
 	}
 	f := s.startFeed(w, src, md, w.next, true)
 	of.catchUp = append(of.catchUp, f)
 	f.requestProgress(nil) // the response arrives once the feed has caught up
+	return true
 }
 
 // startFeed starts a feed with its first watcher; s.mu is held.
@@ -75,7 +77,7 @@ func (s *Server) detach(w *watcher) {
 	defer s.mu.Unlock()
 	if f.unused() { // joining requires s.mu
 		s.remove(f)
-		f.cancel()
+		f.stop()
 	}
 }
 

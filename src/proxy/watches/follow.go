@@ -3,6 +3,9 @@ package watches
 import (
 	"context"
 	"errors"
+	"math"
+	"strings"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -10,10 +13,11 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"quoin.dev/api/mvccpb"
 	"quoin.dev/api/rpctypes"
 
 	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/proxy/internal/sized"
 )
 
 // errRestartWatch makes the feed open a new upstream stream. errTokenExpired ends the streams of clients that must authenticate
@@ -75,6 +79,8 @@ func (f *feed) terminationFor(err error, unreachable time.Duration) *termination
 			return &termination{err: errTokenExpired}
 		}
 		return &termination{reply: c.reply, resumeRevision: c.resumeRevision}
+	case status.Code(err) == codes.ResourceExhausted && strings.HasPrefix(status.Convert(err).Message(), tooLargeText):
+		return &termination{reply: &pb.WatchResponse{Header: f.server.newest.Load(), Canceled: true, CancelReason: status.Convert(err).Message()}}
 	case f.source.leader && (isNoLeader(err) || unreachable > f.server.timing.leaderless):
 		return &termination{err: rpctypes.ErrGRPCNoLeader}
 	case status.Code(err) == codes.Unauthenticated:
@@ -87,7 +93,17 @@ func (f *feed) terminationFor(err error, unreachable time.Duration) *termination
 
 // follow opens a stream to a member and handles its responses. It always returns an error.
 func (f *feed) follow(acceptRedirect bool) error {
-	ctx, cancel := context.WithCancel(f.ctx)
+	if err := f.waitForRoom(math.MaxInt64); err != nil {
+		return err
+	}
+	opened, err := f.waitToOpen()
+	if err != nil {
+		return err
+	}
+	defer opened()
+	in := &intake{feed: f}
+	defer in.release()
+	ctx, cancel := context.WithCancel(sized.WithAdmit(f.ctx, in.admit))
 	defer cancel()
 	if acceptRedirect {
 		ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.MetadataRedirectKey, "true")
@@ -105,18 +121,21 @@ func (f *feed) follow(acceptRedirect bool) error {
 	}
 	f.connected(&upstream{Watch_WatchClient: stream, cancel: cancel, feed: f})
 	defer f.connected(nil)
-	var p reassembler
 	for {
-		if err := f.waitForRoom(); err != nil {
+		if err := f.waitForRoom(f.server.timing.stall); err != nil {
 			return err
 		}
 		r, err := stream.Recv()
 		if err != nil {
 			return err
 		}
-		if err := f.handleResponse(&p, r); err != nil {
+		if err := f.handleResponse(in, r); err != nil {
 			return err
 		}
+		if !r.Created {
+			opened()
+		}
+		in.settle()
 	}
 }
 
@@ -127,7 +146,7 @@ func (f *feed) connected(u *upstream) {
 }
 
 // handleResponse handles one upstream response.
-func (f *feed) handleResponse(p *reassembler, r *pb.WatchResponse) error {
+func (f *feed) handleResponse(in *intake, r *pb.WatchResponse) error {
 	f.server.recordHeader(r.Header)
 	f.mu.Lock()
 	f.progress.received++
@@ -153,7 +172,7 @@ func (f *feed) handleResponse(p *reassembler, r *pb.WatchResponse) error {
 		}
 		return f.skipIfBehind(r.Header)
 	case len(r.Events) > 0 || r.Fragment:
-		batches, err := p.add(r, f.seen)
+		batches, err := in.add(r, f.seen)
 		if err != nil {
 			return err
 		}
@@ -178,43 +197,15 @@ func (f *feed) checkClusterID(h *pb.ResponseHeader) error {
 	return nil
 }
 
-// reassembler joins revisions that arrive in several fragments.
-type reassembler struct{ events []*mvccpb.Event }
-
-// add returns the revisions above seen that are complete.
-func (p *reassembler) add(r *pb.WatchResponse, seen int64) (batches []*batch, err error) {
-	header := encodeHeader(r.Header)
-	complete := func() {
-		if len(p.events) > 0 && err == nil {
-			var b *batch
-			if b, err = newBatch(header, p.events); err == nil {
-				batches = append(batches, b)
-			}
-		}
-		p.events = p.events[:0]
-	}
-	for _, e := range r.Events {
-		if e.Kv.GetModRevision() <= seen {
-			continue
-		}
-		if len(p.events) > 0 && p.events[0].Kv.ModRevision != e.Kv.ModRevision {
-			complete()
-		}
-		p.events = append(p.events, e)
-	}
-	if !r.Fragment {
-		complete()
-	}
-	return batches, err
-}
-
 // full reports whether the feed is so far ahead of its readers that it waits; f.mu is held.
 func (f *feed) full() bool {
-	return f.catchUp && f.front < f.history.end() && f.history.bytes >= f.server.historyBytes()
+	evicted := f.front < f.history.first
+	return f.catchUp && f.front < f.history.end() && (evicted || f.history.bytes >= f.server.historyBytes())
 }
 
-// waitForRoom blocks a full catch-up feed until its fastest reader advances. The cluster holds later events meanwhile.
-func (f *feed) waitForRoom() error {
+// waitForRoom blocks a full catch-up feed until its fastest reader advances. After the timeout it returns errRestartWatch, since
+// an upstream stream that is not read holds memory here and at the member.
+func (f *feed) waitForRoom(timeout time.Duration) error {
 	for {
 		f.mu.Lock()
 		full := f.full()
@@ -224,8 +215,29 @@ func (f *feed) waitForRoom() error {
 		}
 		select {
 		case <-f.room:
+		case <-time.After(timeout):
+			return errRestartWatch
 		case <-f.ctx.Done():
 			return f.ctx.Err()
 		}
+	}
+}
+
+// maxOpening bounds the catch-up feeds that await their first events. Each receives a flow-control window before it is admitted.
+const maxOpening = 64
+
+// waitToOpen returns when the feed may open its stream. Unless there is an error, the caller must call opened at least once.
+func (f *feed) waitToOpen() (opened func(), err error) {
+	f.mu.Lock()
+	current := !f.catchUp || f.caughtUp
+	f.mu.Unlock()
+	if current {
+		return func() {}, nil
+	}
+	select {
+	case f.server.opening <- struct{}{}:
+		return sync.OnceFunc(func() { <-f.server.opening }), nil
+	case <-f.ctx.Done():
+		return nil, f.ctx.Err()
 	}
 }

@@ -14,10 +14,12 @@ import (
 
 const (
 	// batchOverheadBytes is the approximate memory overhead per batch.
-	batchOverheadBytes = 128
+	batchOverheadBytes = 256
 	// replyRevisions and replyBytes bound the batches that are merged into one response.
 	replyRevisions = 1000
 	replyBytes     = 1 << 20
+	// shortReplyBytes replaces replyBytes while memory is short.
+	shortReplyBytes = 4 << 10
 	// maxHistoryRevisions bounds the revisions that a feed keeps, however small they are.
 	maxHistoryRevisions = 1 << 16
 )
@@ -25,22 +27,25 @@ const (
 // batch holds the events of one revision, encoded once for all watchers.
 type batch struct {
 	revision int64
-	header   []byte  // of the upstream response, encoded as a WatchResponse field
-	events   []byte  // encoded as WatchResponse fields
-	ends     []int32 // where each event ends; nil if there is only one
+	header   []byte       // of the upstream response, encoded as a WatchResponse field
+	events   []byte       // encoded as WatchResponse fields
+	ends     []int32      // where each event ends
+	holders  atomic.Int32 // the history, and the messages that are not sent yet; see memory
 	last     atomic.Pointer[message]
 }
 
-func (b *batch) size() int { return len(b.events) + 4*len(b.ends) + batchOverheadBytes }
+// size includes the copy of a small batch in its last message.
+func (b *batch) size() int {
+	return cap(b.events) + min(len(b.events), copiedBytes) + 4*cap(b.ends) + batchOverheadBytes
+}
 
-// newBatch encodes the events of one revision.
-func newBatch(header []byte, events []*mvccpb.Event) (*batch, error) {
+// add encodes more events of the revision.
+func (b *batch) add(events []*mvccpb.Event) error {
 	size := 0
 	for _, e := range events {
-		n := e.SizeVT()
-		size += protowire.SizeTag(eventsField) + protowire.SizeBytes(n)
+		size += protowire.SizeTag(eventsField) + protowire.SizeBytes(e.SizeVT())
 	}
-	b := &batch{revision: events[0].Kv.ModRevision, header: header, events: make([]byte, 0, size)}
+	b.events = slices.Grow(b.events, size)
 	for _, e := range events {
 		n := e.SizeVT()
 		b.events = protowire.AppendTag(b.events, eventsField, protowire.BytesType)
@@ -48,13 +53,11 @@ func newBatch(header []byte, events []*mvccpb.Event) (*batch, error) {
 		at := len(b.events)
 		b.events = b.events[:at+n]
 		if _, err := e.MarshalToSizedBufferVT(b.events[at:]); err != nil {
-			return nil, err
+			return err
 		}
-		if len(events) > 1 {
-			b.ends = append(b.ends, int32(len(b.events)))
-		}
+		b.ends = append(b.ends, int32(len(b.events)))
 	}
-	return b, nil
+	return nil
 }
 
 // encodeHeader encodes a header as a WatchResponse field.
@@ -69,6 +72,7 @@ func encodeHeader(h *pb.ResponseHeader) []byte {
 
 // history holds a feed's most recent batches in revision order. Each batch has a sequence number, which readers use as a cursor.
 type history struct {
+	memory  *memory
 	batches []*batch
 	first   uint64 // sequence number of batches[0]
 	from    int64  // the history is complete from this revision on
@@ -78,18 +82,28 @@ type history struct {
 func (h *history) end() uint64 { return h.first + uint64(len(h.batches)) }
 
 // add appends a batch and evicts the oldest ones while the size exceeds most bytes. It never evicts sequence number keep or
-// later. Readers may retain a slice of batches, so add overwrites no element.
+// later.
 func (h *history) add(b *batch, most int, keep uint64) {
 	h.batches = append(h.batches, b)
 	h.bytes += b.size()
-	drop := 0
-	for len(h.batches)-drop > 1 && h.first+uint64(drop) < keep && (h.bytes > most || len(h.batches)-drop > maxHistoryRevisions) {
-		h.bytes -= h.batches[drop].size()
-		h.from = h.batches[drop].revision + 1
-		drop++
+	h.memory.hold(b)
+	for len(h.batches) > 1 && h.first < keep && (h.bytes > most || len(h.batches) > maxHistoryRevisions) {
+		h.evictBefore(h.first + 1)
 	}
-	h.batches = h.batches[drop:]
-	h.first += uint64(drop)
+}
+
+// evictBefore evicts the batches before sequence number keep.
+func (h *history) evictBefore(keep uint64) {
+	for ; h.first < keep; h.first++ {
+		b := h.batches[0]
+		h.batches[0], h.batches = nil, h.batches[1:]
+		h.bytes -= b.size()
+		h.from = b.revision + 1
+		h.memory.release(b)
+	}
+	if len(h.batches) == 0 {
+		h.batches = nil
+	}
 }
 
 // find returns the sequence number of the first batch at or after a revision.
@@ -98,14 +112,15 @@ func (h *history) find(revision int64) uint64 {
 	return h.first + uint64(i)
 }
 
-// read returns as many batches as fit into one response, starting at from. It returns at least one unless from is h.end().
-func (h *history) read(from uint64) []*batch {
+// read returns as many batches as fit into maxBytes, starting at from. It returns at least one unless from is h.end().
+func (h *history) read(from uint64, maxBytes int) []*batch {
 	b := h.batches[from-h.first:]
 	bytes := 0
 	for i := range b {
-		if bytes += len(b[i].events); i == replyRevisions || i > 0 && bytes > replyBytes {
-			return b[:i]
+		if bytes += len(b[i].events); i == replyRevisions || i > 0 && bytes > maxBytes {
+			b = b[:i]
+			break
 		}
 	}
-	return b
+	return slices.Clone(b)
 }

@@ -19,6 +19,7 @@ import (
 var impatient = timing{
 	check: time.Second, progressRetry: 5 * time.Millisecond, silence: 200 * time.Millisecond, idleCheck: 50 * time.Millisecond,
 	leaderless: 300 * time.Millisecond, minBackoff: time.Millisecond, maxBackoff: 10 * time.Millisecond,
+	stall: 200 * time.Millisecond,
 	round: time.Hour, // tests count streams, and a probe would be one
 }
 

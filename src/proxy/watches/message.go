@@ -1,14 +1,8 @@
 package watches
 
 import (
-	"slices"
-
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/reflect/protoreflect"
-
-	pb "quoin.dev/api/etcdserverpb"
 )
 
 // Field numbers of a WatchResponse.
@@ -22,24 +16,14 @@ const (
 // copiedBytes is the size below which events are copied into the message: one small buffer is cheaper than two.
 const copiedBytes = 1 << 10
 
+// bufferOverheadBytes is what a buffer takes besides its content, here and in gRPC.
+const bufferOverheadBytes = 64
+
 // message is an encoded WatchResponse with events. All messages that contain a batch share its encoded events.
-//
-// It implements vtcodec.BufferMarshaler. Other codecs treat it as a protobuf message.
 type message struct {
-	watchID int64
-	buffers mem.BufferSlice
-}
-
-// MarshalBuffers returns the encoding. The caller may change the slice.
-func (m *message) MarshalBuffers() (mem.BufferSlice, error) { return slices.Clone(m.buffers), nil }
-
-// ProtoReflect decodes the message.
-func (m *message) ProtoReflect() protoreflect.Message {
-	r := new(pb.WatchResponse)
-	if err := r.UnmarshalVT(m.buffers.Materialize()); err != nil {
-		panic("watches: failed to decode a message built from upstream events: " + err.Error())
-	}
-	return r.ProtoReflect()
+	watchID  int64
+	buffers  mem.BufferSlice
+	ownBytes int // not shared with a batch
 }
 
 // newMessage builds a message from slices of encoded events.
@@ -57,7 +41,7 @@ func newMessage(header []byte, id int64, fragment bool, events ...[]byte) *messa
 	if fragment {
 		b = protowire.AppendVarint(protowire.AppendTag(b, fragmentField, protowire.VarintType), 1)
 	}
-	m := &message{watchID: id}
+	m := &message{watchID: id, ownBytes: size + bufferOverheadBytes*len(events)}
 	for _, e := range events {
 		if len(e) < copiedBytes {
 			b = append(b, e...)
@@ -86,14 +70,14 @@ func (b *batch) message(id int64) *message {
 }
 
 // sendEvents sends batches in one message, or in fragments if they are too large and the watcher accepts fragments.
-func sendEvents(to grpc.ServerStream, batches []*batch, id int64, fragment bool, most int) error {
-	size := 0
+func (s *stream) sendEvents(batches []*batch, id int64, fragment bool) error {
+	size, most := 0, s.server.MessageBytes
 	for _, b := range batches {
 		size += len(b.events)
 	}
 	fragment = fragment && size >= most
 	if len(batches) == 1 && !fragment {
-		return to.SendMsg(batches[0].message(id))
+		return s.send(batches[0].message(id), batches)
 	}
 	header := batches[len(batches)-1].header
 	pieces := make([][]byte, 0, len(batches))
@@ -101,15 +85,15 @@ func sendEvents(to grpc.ServerStream, batches []*batch, id int64, fragment bool,
 		for _, b := range batches {
 			pieces = append(pieces, b.events)
 		}
-		return to.SendMsg(newMessage(header, id, false, pieces...))
+		return s.send(newMessage(header, id, false, pieces...), batches)
 	}
 	size = 0
 	for _, b := range batches {
 		from := int32(0)
-		for _, end := range b.eventEnds() {
+		for _, end := range b.ends {
 			event := b.events[from:end]
 			if size += len(event); size >= most && len(pieces) > 0 {
-				if err := to.SendMsg(newMessage(header, id, true, pieces...)); err != nil {
+				if err := s.send(newMessage(header, id, true, pieces...), batches); err != nil {
 					return err
 				}
 				pieces, size = pieces[:0], len(event)
@@ -117,12 +101,5 @@ func sendEvents(to grpc.ServerStream, batches []*batch, id int64, fragment bool,
 			pieces, from = append(pieces, event), end
 		}
 	}
-	return to.SendMsg(newMessage(header, id, false, pieces...))
-}
-
-func (b *batch) eventEnds() []int32 {
-	if b.ends == nil {
-		return []int32{int32(len(b.events))}
-	}
-	return b.ends
+	return s.send(newMessage(header, id, false, pieces...), batches)
 }

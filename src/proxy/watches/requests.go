@@ -13,11 +13,22 @@ import (
 // maxQueuedRequests bounds the queued requests of a stream. Their checks run concurrently.
 const maxQueuedRequests = 16
 
+const (
+	// watcherBytes estimates a watcher that shares a feed.
+	watcherBytes = 256
+	// feedBytes estimates a feed without its key and its events: its goroutines and its upstream stream. A check takes less.
+	feedBytes = 24 << 10
+)
+
+// noMemoryReason refuses a watcher.
+const noMemoryReason = "etcdserver: too many watchers for the memory of this proxy"
+
 // request is a client request. The check of a create request starts while the request is still queued.
 type request struct {
 	*pb.WatchRequest
 	source source
-	check  *inflight.Call[checkResult]
+	check  *inflight.Call[checkResult] // nil for a create request if there is no memory
+	bytes  int64                       // charged to the stream
 }
 
 // receive reads requests until the stream ends.
@@ -36,6 +47,9 @@ func (s *stream) receive(ctx context.Context) {
 		next := &request{WatchRequest: r}
 		if c := r.GetCreateRequest(); c != nil {
 			next.source = newSource(c, s.token, s.leader)
+			next.bytes = watcherBytes + feedBytes + 2*int64(len(c.Key)+len(c.RangeEnd))
+		}
+		if c := r.GetCreateRequest(); c != nil && s.call.Keep(next.bytes) {
 			next.check = s.server.startCheck(s.md, checkKey{source: next.source, start: min(c.StartRevision, 0)})
 			if next.check != last {
 				next.check.After(s.schedule)
@@ -97,6 +111,13 @@ func (s *stream) answerRequests() error {
 
 // create adds a watcher.
 func (s *stream) create(r *request) error {
+	var w *watcher
+	defer func() {
+		if w != nil {
+			r.bytes -= int64(w.bytes)
+		}
+		s.call.Keep(-r.bytes)
+	}()
 	c, err := r.check.Result()
 	if err != nil {
 		return err
@@ -117,7 +138,7 @@ func (s *stream) create(r *request) error {
 			Header: c.header, WatchId: -1, Created: true, Canceled: true, CancelReason: "mvcc: duplicate watch ID provided on the WatchStream",
 		})
 	}
-	w := &watcher{stream: s, id: id, next: q.StartRevision, fragment: q.Fragment, progress: q.ProgressNotify}
+	w = &watcher{stream: s, bytes: watcherBytes, id: id, next: q.StartRevision, fragment: q.Fragment, progress: q.ProgressNotify}
 	if w.next == 0 {
 		w.next = c.header.Revision + 1
 	}
@@ -126,7 +147,9 @@ func (s *stream) create(r *request) error {
 		return err
 	}
 	s.watchers[id] = w // only together with its feed, from which close detaches it
-	s.server.attach(w, r.source, s.md, c.header.Revision)
+	if started := s.server.attach(w, r.source, s.md, c.header.Revision); started {
+		w.bytes = int32(r.bytes)
+	}
 	s.pendingProgress.add(w)
 	return nil
 }
@@ -135,6 +158,10 @@ func (s *stream) answer(r *request) error {
 	switch {
 	case r.check != nil:
 		return s.create(r)
+	case r.GetCreateRequest() != nil:
+		return s.client.Send(&pb.WatchResponse{
+			Header: s.server.newest.Load(), WatchId: -1, Created: true, Canceled: true, CancelReason: noMemoryReason,
+		})
 	case r.GetProgressRequest() != nil:
 		s.pendingProgress.begin(s.watchers)
 	case r.GetCancelRequest() != nil:
@@ -148,6 +175,7 @@ func (s *stream) answer(r *request) error {
 // cancel removes a watcher and notifies the client. It does not wait for the cluster.
 func (s *stream) cancel(w *watcher, why *pb.WatchResponse) error {
 	delete(s.watchers, w.id)
+	s.call.Keep(-int64(w.bytes))
 	s.server.detach(w)
 	return s.client.Send(&pb.WatchResponse{
 		Header: why.Header, WatchId: w.id, Canceled: true, CompactRevision: why.CompactRevision, CancelReason: why.CancelReason,

@@ -3,6 +3,7 @@ package watches
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -11,6 +12,7 @@ import (
 	"quoin.dev/api/rpctypes"
 
 	"quoin.dev/proxy/caller"
+	"quoin.dev/server/overload"
 )
 
 // stream is one client stream with its watchers. One goroutine reads requests, and the handler's goroutine waits for the stream
@@ -18,10 +20,12 @@ import (
 type stream struct {
 	server *Server
 	client grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]
+	call   overload.Call
 	md     metadata.MD // for requests to the cluster
 	token  string
 	leader bool
 
+	wasReset atomic.Bool
 	requests chan *request
 	failed   chan error // receives the error that ends the stream
 
@@ -38,6 +42,7 @@ type stream struct {
 	again     bool          // new work arrived since the last step began
 	closed    bool          // no more steps run
 	idle      chan struct{} // closed when no worker holds the stream; nil unless close is waiting
+	unsent    unsent
 }
 
 // Watch serves one client stream.
@@ -45,9 +50,10 @@ func (s *Server) Watch(client grpc.BidiStreamingServer[pb.WatchRequest, pb.Watch
 	ctx := client.Context()
 	md, _ := metadata.FromOutgoingContext(caller.Forward(ctx))
 	st := &stream{
-		server: s, client: client, md: md, token: caller.Token(ctx), leader: caller.WantsLeader(ctx),
+		server: s, client: client, call: overload.CallOf(ctx), md: md, token: caller.Token(ctx), leader: caller.WantsLeader(ctx),
 		requests: make(chan *request, maxQueuedRequests), failed: make(chan error, 1), watchers: map[int64]*watcher{},
 	}
+	s.streams.Store(st, nil)
 	defer st.close()
 	go st.receive(ctx)
 	select {
@@ -135,6 +141,8 @@ func (s *stream) close() {
 	if s.idle != nil {
 		<-s.idle
 	}
+	s.server.streams.Delete(s)
+	s.abandonUnsent()
 	s.leave(s.head)
 	for _, w := range s.watchers {
 		s.server.detach(w)
@@ -179,10 +187,17 @@ func (s *stream) deliver() error {
 
 // deliverTo sends a watcher the next response from its feed.
 func (s *stream) deliverTo(w *watcher) error {
-	n := w.feed.read(w)
+	maxBytes := replyBytes
+	if s.server.memory.short() {
+		if s.deferUntilSent(w) {
+			return nil
+		}
+		maxBytes = shortReplyBytes
+	}
+	n := w.feed.read(w, maxBytes)
 	if len(n.batches) > 0 {
 		s.known = max(s.known, n.batches[len(n.batches)-1].revision)
-		if err := sendEvents(s.client, n.batches, w.id, w.fragment, s.server.MessageBytes); err != nil {
+		if err := s.sendEvents(n.batches, w.id, w.fragment); err != nil {
 			return err
 		}
 	}

@@ -10,15 +10,17 @@
 //	        ─▶ attach: join the shared feed or a catch-up feed (feeds.go)
 //	        ─▶ read: a few workers (workers.go) send the events as the feed encoded them (stream.go, message.go)
 //
-// Feeds fail over from a member that has stalled while the cluster advances (failover.go).
+// Feeds fail over from a member that has stalled while the cluster advances (failover.go). Events are charged once, however many
+// watchers hold them, and feeds wait for that memory (memory.go).
 //
-// Lock order: Server.mu, feed.mu, stream.mu, workers.mu. No lock is held during a send or receive.
+// Lock order: Server.mu, feed.mu, stream.mu, and then workers.mu or memory.mu. No lock is held during a send or receive.
 //
 // This package is part of quoin's implementation and is not meant for import by other programs.
 package watches
 
 import (
 	"context"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -43,13 +45,15 @@ type Options struct {
 	// HistoryBytes is the approximate total size of the feeds' event buffers, 256 MiB by default. Watchers that need older events
 	// get them from the cluster.
 	HistoryBytes int
+	// Balance is told how much memory all events take, and returns the most that they may take. nil sets no limit.
+	Balance func(heldBytes int64) (maxBytes int64)
 	// MessageBytes is the size at which responses are fragmented for watchers that accept fragments. The default is 2 MiB, as on
 	// a member.
 	MessageBytes int
 	Logger       *zap.Logger // nil: none
 }
 
-// Server implements pb.WatchServer. It is fastest with the codec quoin.dev/pkg/vtcodec, and works with every other.
+// Server implements pb.WatchServer. It needs the codec quoin.dev/pkg/vtcodec.
 type Server struct {
 	pb.UnimplementedWatchServer
 	Options
@@ -58,6 +62,9 @@ type Server struct {
 	cancel  context.CancelFunc
 	loops   sync.WaitGroup
 	workers workers
+	memory  memory
+	streams sync.Map      // of *stream, without values
+	opening chan struct{} // a value for each catch-up feed that awaits its first events
 	checks  inflight.Group[checkKey, checkResult]
 
 	// newest is the header with the highest revision that the cluster has sent. The proxy uses it in its own responses.
@@ -78,6 +85,7 @@ type timing struct {
 	idleCheck              time.Duration // between liveness checks of idle feeds
 	round                  time.Duration // between checks for stalled members
 	leaderless             time.Duration // how long streams that require a leader survive while the cluster is unreachable
+	stall                  time.Duration // how long a client may read nothing before its events can be evicted
 	minBackoff, maxBackoff time.Duration // between attempts to resume
 }
 
@@ -88,6 +96,7 @@ var defaultTiming = timing{
 	idleCheck:     time.Minute,
 	round:         time.Second,
 	leaderless:    5 * time.Second,
+	stall:         time.Second,
 	minBackoff:    20 * time.Millisecond,
 	maxBackoff:    time.Second,
 }
@@ -102,14 +111,21 @@ func newServer(o Options, t timing) *Server {
 	if o.MessageBytes == 0 {
 		o.MessageBytes = defaultMessageBytes
 	}
+	if o.Balance == nil {
+		o.Balance = func(int64) int64 { return math.MaxInt64 / 8 }
+	}
 	if o.Logger == nil {
 		o.Logger = zap.NewNop()
 	}
 	s := &Server{Options: o, timing: t, sources: map[source]*feeds{}}
 	s.workers.init()
+	s.opening = make(chan struct{}, maxOpening)
+	s.memory.overdraft = make(chan struct{}, 1)
+	s.memory.setMax(s.Balance(0))
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.loops.Go(s.checkIdleFeeds)
 	s.loops.Go(s.runFailover)
+	s.loops.Go(s.reclaim)
 	return s
 }
 

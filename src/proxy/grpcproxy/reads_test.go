@@ -1,4 +1,4 @@
-package reads_test
+package grpcproxy
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -19,38 +20,37 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/proxy/internal/kit"
-	"quoin.dev/proxy/reads"
 )
 
 type setup struct {
-	member    *grpc.ClientConn
-	direct    pb.KVClient
-	through   pb.KVClient
-	questions *atomic.Int64 // ranges that reached the cluster
+	member  *grpc.ClientConn
+	direct  pb.KVClient
+	through pb.KVClient
+	proxy   *Proxy
 }
 
-func newSetup(t testing.TB) *setup {
+func newSetup(t testing.TB, change func(*Options)) *setup {
 	t.Helper()
-	s := &setup{member: kit.Connect(t, kit.StartMember(t, nil).ClientAddrs()[0]), questions: new(atomic.Int64)}
-	s.direct = pb.NewKVClient(s.member)
-	kv := reads.New(reads.Options{KV: counting{s.direct, s.questions}})
-	s.through = pb.NewKVClient(kit.Serve(t, func(g *grpc.Server) { pb.RegisterKVServer(g, kv) }))
+	address := kit.StartMember(t, nil).ClientAddrs()[0]
+	s := &setup{member: kit.Connect(t, address)}
+	s.proxy, _ = start(t, address.String(), change)
+	s.direct, s.through = pb.NewKVClient(s.member), pb.NewKVClient(kit.Connect(t, s.proxy.Addr()))
 	return s
 }
 
-type counting struct {
-	pb.KVClient
-	ranges *atomic.Int64
-}
-
-func (c counting) Range(ctx context.Context, r *pb.RangeRequest, o ...grpc.CallOption) (*pb.RangeResponse, error) {
-	c.ranges.Add(1)
-	return c.KVClient.Range(ctx, r, o...)
+// questions returns the number of Range requests that have reached the cluster.
+func (s *setup) questions(t *testing.T) (n int64) {
+	_, metrics := get(t, "http://"+s.proxy.Addr().String()+"/proxy/metrics")
+	_, value, _ := strings.Cut(metrics, "\netcd_grpc_proxy_cache_misses_total ")
+	if _, err := fmt.Sscan(value, &n); err != nil {
+		t.Fatal(err)
+	}
+	return n
 }
 
 // TestAnswersLikeAMember sends random requests through the proxy and to the member. Whoever reads next has the same answer.
 func TestAnswersLikeAMember(t *testing.T) {
-	s := newSetup(t)
+	s := newSetup(t, nil)
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	g := generator{rand.New(rand.NewPCG(seed, 0))}
@@ -153,7 +153,7 @@ func (g generator) read() *pb.RangeRequest {
 
 // TestReadersShareQuestions also looks that each sees what was acknowledged before it asked.
 func TestReadersShareQuestions(t *testing.T) {
-	s := newSetup(t)
+	s := newSetup(t, nil)
 	var written atomic.Int64
 	stop := make(chan struct{})
 	var readers sync.WaitGroup
@@ -188,14 +188,14 @@ func TestReadersShareQuestions(t *testing.T) {
 	}
 	close(stop)
 	readers.Wait()
-	if asked, answered := s.questions.Load(), answers.Load(); asked > answered/5 {
+	if asked, answered := s.questions(t), answers.Load(); asked > answered/5 {
 		t.Errorf("%d answers to 100 readers took %d questions", answered, asked)
 	}
 }
 
 // TestEveryReaderNeedsPermission is etcd#22065: the proxy answered those who may not read, or have no credentials, from its cache.
 func TestEveryReaderNeedsPermission(t *testing.T) {
-	s := newSetup(t)
+	s := newSetup(t, nil)
 	if _, err := s.direct.Put(t.Context(), &pb.PutRequest{Key: []byte("a"), Value: []byte("secret")}); err != nil {
 		t.Fatal(err)
 	}
