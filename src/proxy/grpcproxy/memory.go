@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/tap"
 
 	pb "quoin.dev/api/etcdserverpb"
 
@@ -17,10 +18,21 @@ const (
 	unchargedBytes = 2 << 10
 	// decodedCopies is how often a response that the proxy decodes is in memory: as frames, in one piece, decoded, and encoded again.
 	decodedCopies = 4
+	// watchersDivisor sets the part of the memory limit that watch streams and watchers may take.
+	watchersDivisor = 2
 	// historyDivisor sets the part of the memory limit that keeps recent watch events, up to maxHistoryBytes.
 	historyDivisor  = 8
 	maxHistoryBytes = 256 << 20
 )
+
+// refuseWatchFlood is a tap.ServerInHandle. It refuses a stream before gRPC starts its goroutine. Otherwise the stacks of thousands
+// of clients that retry would pile up while the CPU is short.
+func (p *Proxy) refuseWatchFlood(ctx context.Context, info *tap.Info) (context.Context, error) {
+	if info.FullMethodName == pb.Watch_Watch_FullMethodName && p.watches.Full() {
+		return nil, overload.ErrBusy
+	}
+	return ctx, nil
+}
 
 // charged makes a call to the cluster wait for the memory of each response, which it charges to the client's call. It keeps a rule
 // that ctx already has.

@@ -13,6 +13,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/pkg/testwait"
+
+	"quoin.dev/proxy/internal/kit"
 )
 
 // newSmallSetup returns a proxy with 64 MiB, and a member with the given number of values of 1 MB.
@@ -192,4 +195,29 @@ func TestWatchersAreRefusedOnlyWhileTheyFillTheMemory(t *testing.T) {
 	if r := create(0); accepted < 30 || r.Canceled {
 		t.Errorf("accepted %d watchers, and after canceling them: %v", accepted, r)
 	}
+}
+
+func TestWatchStreamsAreRefusedOnlyWhileTheyFillTheMemory(t *testing.T) {
+	s := newSmallSetup(t, 0)
+	watch := pb.NewWatchClient(kit.Connect(t, s.proxy.Addr()))
+	open := func(ctx context.Context) error {
+		stream, err := watch.Watch(ctx)
+		if err == nil {
+			_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{}}})
+			_, err = stream.Recv()
+		}
+		return err
+	}
+	ctx, closeAll := context.WithCancel(testContext(t))
+	defer closeAll()
+	var err error
+	opened := 0
+	for ; err == nil && opened < 2000; opened++ {
+		err = open(ctx)
+	}
+	if opened < 100 || status.Code(err) != codes.ResourceExhausted {
+		t.Fatalf("after %d streams: error %v", opened, err)
+	}
+	closeAll()
+	testwait.For(t, "a new stream", func() bool { return open(t.Context()) == nil })
 }

@@ -58,6 +58,7 @@ type Proxy struct {
 	guard   *overload.Guard
 	cluster *cluster
 	members *memberServer
+	watches *watches.Server
 	health  *health.Server
 	calls   *calls
 	metrics *prometheus.Registry
@@ -146,6 +147,7 @@ func (p *Proxy) serveGRPC() {
 		Additional: []grpc.ServerOption{
 			grpc.ChainUnaryInterceptor(p.calls.unary, identifyUnary, drain{p.stopping}.unary),
 			grpc.ChainStreamInterceptor(p.calls.stream, identifyStream, drain{p.stopping}.stream),
+			grpc.InTapHandle(p.refuseWatchFlood),
 			grpc.MaxConcurrentStreams(p.o.MaxConcurrentStreams),
 			grpc.StaticConnWindowSize(oneport.ConnWindowBytes),
 			grpc.NumStreamWorkers(streamWorkers),
@@ -166,13 +168,13 @@ func (p *Proxy) registerServices(registrar grpc.ServiceRegistrar) {
 	if p.o.changesKV() {
 		sharedReads.wrapped = keys
 	}
-	sharedWatches := watches.New(watches.Options{
-		KV: keys, Watch: watch, Logger: p.log,
+	p.watches = watches.New(watches.Options{
+		KV: keys, Watch: watch, Logger: p.log, WatchersBytes: p.guard.LimitBytes() / watchersDivisor,
 		HistoryBytes: int(min(p.guard.LimitBytes()/historyDivisor, maxHistoryBytes)), Balance: p.guard.Balance,
 	})
-	p.closers = append(p.closers, sharedWatches.Close)
-	registerCacheMetrics(p.metrics, sharedReads, sharedWatches)
-	own := p.ownMethods(keys, sharedWatches)
+	p.closers = append(p.closers, p.watches.Close)
+	registerCacheMetrics(p.metrics, sharedReads, p.watches)
+	own := p.ownMethods(keys, p.watches)
 	f := &forwarder{cluster: p.cluster, reads: sharedReads, maxRequestBytes: p.o.Cluster.MaxSendBytes, rewrites: namespaceRewrites(p.o.Namespace)}
 	for _, desc := range []*grpc.ServiceDesc{
 		&pb.KV_ServiceDesc, &pb.Watch_ServiceDesc, &pb.Lease_ServiceDesc, &pb.Cluster_ServiceDesc, &pb.Maintenance_ServiceDesc,

@@ -13,13 +13,6 @@ import (
 // maxQueuedRequests bounds the queued requests of a stream. Their checks run concurrently.
 const maxQueuedRequests = 16
 
-const (
-	// watcherBytes estimates a watcher that shares a feed.
-	watcherBytes = 256
-	// feedBytes estimates a feed without its key and its events: its goroutines and its upstream stream. A check takes less.
-	feedBytes = 24 << 10
-)
-
 // noMemoryReason refuses a watcher.
 const noMemoryReason = "etcdserver: too many watchers for the memory of this proxy"
 
@@ -49,7 +42,7 @@ func (s *stream) receive(ctx context.Context) {
 			next.source = newSource(c, s.token, s.leader)
 			next.bytes = watcherBytes + feedBytes + 2*int64(len(c.Key)+len(c.RangeEnd))
 		}
-		if c := r.GetCreateRequest(); c != nil && s.call.Keep(next.bytes) {
+		if c := r.GetCreateRequest(); c != nil && s.keep(next.bytes) {
 			next.check = s.server.startCheck(s.md, checkKey{source: next.source, start: min(c.StartRevision, 0)})
 			if next.check != last {
 				next.check.After(s.schedule)
@@ -116,7 +109,7 @@ func (s *stream) create(r *request) error {
 		if w != nil {
 			r.bytes -= int64(w.bytes)
 		}
-		s.call.Keep(-r.bytes)
+		s.keep(-r.bytes)
 	}()
 	c, err := r.check.Result()
 	if err != nil {
@@ -175,7 +168,7 @@ func (s *stream) answer(r *request) error {
 // cancel removes a watcher and notifies the client. It does not wait for the cluster.
 func (s *stream) cancel(w *watcher, why *pb.WatchResponse) error {
 	delete(s.watchers, w.id)
-	s.call.Keep(-int64(w.bytes))
+	s.keep(-int64(w.bytes))
 	s.server.detach(w)
 	return s.client.Send(&pb.WatchResponse{
 		Header: why.Header, WatchId: w.id, Canceled: true, CompactRevision: why.CompactRevision, CancelReason: why.CancelReason,

@@ -25,6 +25,7 @@ type stream struct {
 	token  string
 	leader bool
 
+	kept     kept
 	wasReset atomic.Bool
 	requests chan *request
 	failed   chan error // receives the error that ends the stream
@@ -52,6 +53,9 @@ func (s *Server) Watch(client grpc.BidiStreamingServer[pb.WatchRequest, pb.Watch
 	st := &stream{
 		server: s, client: client, call: overload.CallOf(ctx), md: md, token: caller.Token(ctx), leader: caller.WantsLeader(ctx),
 		requests: make(chan *request, maxQueuedRequests), failed: make(chan error, 1), watchers: map[int64]*watcher{},
+	}
+	if !st.keep(streamBytes) {
+		return overload.ErrBusy
 	}
 	s.streams.Store(st, nil)
 	defer st.close()
@@ -143,6 +147,7 @@ func (s *stream) close() {
 	}
 	s.server.streams.Delete(s)
 	s.abandonUnsent()
+	s.returnKept()
 	s.leave(s.head)
 	for _, w := range s.watchers {
 		s.server.detach(w)

@@ -45,6 +45,8 @@ type Options struct {
 	// HistoryBytes is the approximate total size of the feeds' event buffers, 256 MiB by default. Watchers that need older events
 	// get them from the cluster.
 	HistoryBytes int
+	// WatchersBytes bounds the estimated memory of all streams, watchers and feeds, without their events. 0 sets no bound.
+	WatchersBytes int64
 	// Balance is told how much memory all events take, and returns the most that they may take. nil sets no limit.
 	Balance func(heldBytes int64) (maxBytes int64)
 	// MessageBytes is the size at which responses are fragmented for watchers that accept fragments. The default is 2 MiB, as on
@@ -70,6 +72,8 @@ type Server struct {
 	// newest is the header with the highest revision that the cluster has sent. The proxy uses it in its own responses.
 	newest atomic.Pointer[pb.ResponseHeader]
 	open   atomic.Int64 // number of running feeds
+	// keptBytes is the sum over all streams; see stream.keep.
+	keptBytes atomic.Int64
 	// minRevision is a revision that every healthy member has reached (failover.go).
 	minRevision atomic.Int64
 
@@ -110,6 +114,9 @@ func newServer(o Options, t timing) *Server {
 	}
 	if o.MessageBytes == 0 {
 		o.MessageBytes = defaultMessageBytes
+	}
+	if o.WatchersBytes == 0 {
+		o.WatchersBytes = math.MaxInt64
 	}
 	if o.Balance == nil {
 		o.Balance = func(int64) int64 { return math.MaxInt64 / 8 }

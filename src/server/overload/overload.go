@@ -49,11 +49,12 @@ func LimitBytes() int64 { return memlimit.Detect(0).Bytes }
 
 // Guard is the memory budget of one process.
 type Guard struct {
-	limit   memlimit.Limit
-	gauge   *memlimit.Gauge
-	budget  *budget.Budget
-	log     *zap.Logger
-	outside atomic.Int64
+	limit  memlimit.Limit
+	gauge  *memlimit.Gauge
+	budget *budget.Budget
+	log    *zap.Logger
+
+	outside, reserved atomic.Int64 // see Balance
 }
 
 // New returns a guard for limitBytes, or for the detected limit if that is 0. The caller must call Run.
@@ -85,11 +86,14 @@ func (g *Guard) WindowBytes() int32 { return g.budget.WindowBytes() }
 func (g *Guard) Balance(heldBytes int64) (maxBytes int64) {
 	g.outside.Store(heldBytes)
 	s := g.budget.Stats()
+	assured := s.LimitBytes / 100 * minOutsidePercent
+	reserved := max(assured-heldBytes, 0) // connections and streams would take all the rest
+	g.gauge.AddReserved(reserved - g.reserved.Swap(reserved))
 	maxBytes = s.LimitBytes / 100 * heldPercent
 	for _, used := range s.UsedBytes {
 		maxBytes -= used
 	}
-	return max(maxBytes, s.LimitBytes/100*minOutsidePercent)
+	return max(maxBytes, assured)
 }
 
 // LimitClients bounds the connections of the client port by the memory and the open files.
