@@ -40,8 +40,11 @@ func flat(op txnOp, n int) *pb.TxnRequest {
 // collection at the small size, but not at the large one.
 func txn(build func(n int) *pb.TxnRequest) func(*site, int) func() {
 	const rounds = 5
+	// A member runs the first 64 KiB of reads on a cheaper path. With these values, both sizes exceed that.
+	value := make([]byte, 400)
+	putValue := func(i int) *pb.RequestOp { return putOp(&pb.PutRequest{Key: key(i), Value: value}) }
 	return func(s *site, n int) func() {
-		fill, r := flat(plainPut, n), build(n)
+		fill, r := flat(putValue, n), build(n)
 		return func() {
 			for range rounds {
 				s.unmeasured(func() { s.check(s.Txn(s.ctx, fill)) })
