@@ -34,9 +34,10 @@ type simpleProvider struct {
 	sweeps  atomic.Int64
 	sweeper sync.WaitGroup
 
-	mu       sync.RWMutex        // guards what follows; nothing is called under it
-	sessions map[string]*session // by token; nil while disabled
-	stop     chan struct{}       // ends the sweeper; nil while disabled
+	mu       sync.RWMutex                   // guards what follows; nothing is called under it
+	sessions map[string]*session            // by token; nil while disabled
+	byUser   map[string]map[string]struct{} // the tokens of each user
+	stop     chan struct{}                  // ends the sweeper; nil while disabled
 }
 
 // session is the state of one token.
@@ -80,6 +81,10 @@ func (s *simpleProvider) Assign(user string, _ uint64, secret string, index uint
 		return "", errDisabled
 	}
 	s.sessions[token] = added
+	if s.byUser[user] == nil {
+		s.byUser[user] = map[string]struct{}{}
+	}
+	s.byUser[user][token] = struct{}{}
 	return token, nil
 }
 
@@ -144,6 +149,7 @@ func (s *simpleProvider) Enable() {
 		return
 	}
 	s.sessions, s.stop = map[string]*session{}, make(chan struct{})
+	s.byUser = map[string]map[string]struct{}{}
 	stop := s.stop
 	s.sweeper.Go(func() { s.sweep(stop) })
 }
@@ -182,6 +188,9 @@ func (s *simpleProvider) drop(ends func(*session) bool) {
 		// Check again. A token that was used since the scan may stay, since no client has seen it expire.
 		if session := s.sessions[token]; session != nil && ends(session) {
 			delete(s.sessions, token)
+			if delete(s.byUser[session.user], token); len(s.byUser[session.user]) == 0 {
+				delete(s.byUser, session.user)
+			}
 		}
 	}
 }
@@ -190,12 +199,19 @@ func (s *simpleProvider) Disable() {
 	s.mu.Lock()
 	if s.sessions != nil {
 		close(s.stop)
-		s.sessions, s.stop = nil, nil
+		s.sessions, s.byUser, s.stop = nil, nil, nil
 	}
 	s.mu.Unlock()
 	s.sweeper.Wait()
 }
 
-func (s *simpleProvider) Forget(user string) { s.drop(func(l *session) bool { return l.user == user }) }
+func (s *simpleProvider) Forget(user string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for token := range s.byUser[user] {
+		delete(s.sessions, token)
+	}
+	delete(s.byUser, user)
+}
 
 func (s *simpleProvider) Close() { s.Disable() }
