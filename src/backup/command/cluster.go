@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/client"
-	"quoin.dev/pkg/settingtext"
+	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/tlsfiles"
 )
 
@@ -58,7 +58,7 @@ func (a *app) clientConfig(f *clusterFlags) (client.Config, error) {
 	}
 	if f.passwordFile != "" {
 		cfg.Username = f.user
-		if cfg.Password, err = settingtext.ReadPassword(f.passwordFile); err != nil {
+		if cfg.Password, err = input.ReadPassword(f.passwordFile); err != nil {
 			return cfg, usagef("--password-file: %w", err)
 		}
 		return cfg, nil

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"quoin.dev/backup/internal/catalog"
-	"quoin.dev/pkg/settingtext"
+	"quoin.dev/pkg/input"
 )
 
 const (
@@ -28,7 +28,7 @@ func (v *value) String() string { return v.text }
 
 func (v *value) Set(text string) (err error) {
 	if v.text = text; v.kind != listKind { // the items of a list have their own quotes
-		if v.text, err = settingtext.Value(text); err != nil {
+		if v.text, err = input.Value(text); err != nil {
 			return err
 		}
 	}
@@ -51,7 +51,7 @@ func textValue(to *string, kind string) *value {
 func listValue(to *[]string) *value {
 	var all []string
 	return &value{listKind, strings.Join(*to, ","), func(text string) error {
-		items, err := settingtext.List(text)
+		items, err := input.List(text)
 		if err == nil && len(items) == 0 {
 			err = errors.New("it is empty")
 		}

@@ -7,26 +7,25 @@ import (
 	"strings"
 	"time"
 
-	"quoin.dev/pkg/settingtext"
-	"quoin.dev/pkg/yamldoc"
+	"quoin.dev/pkg/input"
 )
 
 var errWantList = errors.New("want a list of strings")
 
 // set puts a value into a field, given by a pointer to it.
-func set(field any, v yamldoc.Value) (err error) {
+func set(field any, v input.Node) (err error) {
 	if list, isList := field.(*[]string); isList {
 		*list, err = stringList(v)
 		return err
 	}
-	if v.Kind != yamldoc.Scalar {
+	if v.Kind != input.Scalar {
 		return errors.New("want a single value")
 	}
 	switch field := field.(type) {
 	case *string:
 		*field = v.Text
 	case *bool:
-		*field, err = settingtext.Bool(v.Text)
+		*field, err = input.Bool(v.Text)
 	case *int:
 		var n int64
 		n, err = parseInt(v.Text)
@@ -46,16 +45,16 @@ func set(field any, v yamldoc.Value) (err error) {
 }
 
 // stringList returns the items of a list. It treats a scalar as a list of one.
-func stringList(v yamldoc.Value) ([]string, error) {
+func stringList(v input.Node) ([]string, error) {
 	switch v.Kind {
-	case yamldoc.Scalar:
+	case input.Scalar:
 		return []string{v.Text}, nil
-	case yamldoc.Map:
+	case input.Mapping:
 		return nil, errWantList
 	}
 	out := make([]string, len(v.Items))
 	for i, item := range v.Items {
-		if item.Kind != yamldoc.Scalar {
+		if item.Kind != input.Scalar {
 			return nil, errWantList
 		}
 		out[i] = item.Text

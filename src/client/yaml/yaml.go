@@ -22,8 +22,8 @@ import (
 	"strings"
 
 	"quoin.dev/client"
+	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/tlsfiles"
-	"quoin.dev/pkg/yamldoc"
 )
 
 // file is the schema of a configuration file. Fields without a JSON name use their Go name.
@@ -55,11 +55,11 @@ func NewConfig(fpath string) (*client.Config, error) {
 }
 
 func read(text []byte) (*file, error) {
-	document, err := yamldoc.Read(text)
+	document, err := input.ParseYAML(text)
 	if err != nil {
 		return nil, err
 	}
-	if document.Kind != yamldoc.Map && document.Kind != yamldoc.Null {
+	if document.Kind != input.Mapping && document.Kind != input.Null {
 		return nil, errors.New(`want lines of the form "name: value"`)
 	}
 	f := &file{}
@@ -67,10 +67,10 @@ func read(text []byte) (*file, error) {
 	collect(reflect.ValueOf(f).Elem(), fields)
 	for _, setting := range document.Fields {
 		name := strings.ToLower(setting.Key)
-		if setting.Kind == yamldoc.Null || fields[name] == nil {
+		if setting.Kind == input.Null || fields[name] == nil {
 			continue
 		}
-		if err := set(fields[name], setting.Value); err != nil {
+		if err := set(fields[name], setting.Node); err != nil {
 			return nil, fmt.Errorf("line %d: invalid value for %q: %w", setting.Line, setting.Key, err)
 		}
 	}
@@ -79,7 +79,7 @@ func read(text []byte) (*file, error) {
 	}
 	for _, setting := range document.Fields {
 		right, found := misnamedTLSKeys[strings.ToLower(setting.Key)]
-		if found && setting.Kind != yamldoc.Null && *fields[right].(*string) == "" {
+		if found && setting.Kind != input.Null && *fields[right].(*string) == "" {
 			return nil, fmt.Errorf("line %d: unknown setting %q, want %q", setting.Line, setting.Key, right)
 		}
 	}

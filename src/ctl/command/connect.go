@@ -12,7 +12,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/printer"
-	"quoin.dev/pkg/settingtext"
+	"quoin.dev/pkg/input"
 )
 
 // setup loads the environment variables and creates the printer. Every command that contacts a member calls it first.
@@ -88,7 +88,7 @@ func (a *app) clientConfig() (client.Config, error) {
 	}
 	password := f.password
 	if f.lacksPassword() && f.passwordFile != "" {
-		if password, err = settingtext.ReadPassword(f.passwordFile); err != nil {
+		if password, err = input.ReadPassword(f.passwordFile); err != nil {
 			return cfg, exit(badArguments, err)
 		}
 	}

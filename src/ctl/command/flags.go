@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"quoin.dev/pkg/settingtext"
+	"quoin.dev/pkg/input"
 )
 
 const defaultCommandTimeout = 5 * time.Second
@@ -125,7 +125,7 @@ func (v lenientValue) Set(text string) error {
 	text = unquoted(text)
 	switch v.Type() {
 	case "bool":
-		if on, err := settingtext.Bool(text); err == nil {
+		if on, err := input.Bool(text); err == nil {
 			text = strconv.FormatBool(on)
 		}
 	case "duration":

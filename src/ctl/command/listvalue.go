@@ -3,7 +3,7 @@ package command
 import (
 	"strings"
 
-	"quoin.dev/pkg/settingtext"
+	"quoin.dev/pkg/input"
 )
 
 // listValue is a list flag. It accepts spaces after commas, a trailing comma, multiple lines, and quotes left by an environment
@@ -41,7 +41,7 @@ func (v *listValue) String() string {
 // splitList splits a list at commas and spaces. It keeps the spaces in a Unix socket path, the only element that can have any. If
 // a quote is unbalanced, it still splits the list, and the client rejects the element with the quote.
 func splitList(text string) (elements []string) {
-	items, err := settingtext.List(text)
+	items, err := input.List(text)
 	if err != nil {
 		items = strings.Split(text, ",")
 	}
@@ -57,7 +57,7 @@ func splitList(text string) (elements []string) {
 
 // unquoted strips surrounding spaces and matching quotes from text.
 func unquoted(text string) string {
-	if plain, err := settingtext.Value(text); err == nil {
+	if plain, err := input.Value(text); err == nil {
 		return plain
 	}
 	return strings.TrimSpace(text)

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/term"
 
 	"quoin.dev/ctl/progress"
-	"quoin.dev/pkg/yamldoc"
+	"quoin.dev/pkg/input"
 )
 
 // outputBufferBytes is the buffer size for long output.
@@ -42,7 +42,7 @@ func (a *app) writeDocument(v any) error {
 		return err
 	}
 	if a.flags.writeOut == "yaml" {
-		return yamldoc.Write(a.Stdout, document)
+		return input.WriteYAML(a.Stdout, document)
 	}
 	_, err = a.Stdout.Write(append(document, '\n'))
 	return err

@@ -11,8 +11,8 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/plain"
-	"quoin.dev/pkg/textencoding"
 )
 
 type putFlags struct {
@@ -77,7 +77,7 @@ func argOrStdin(args []string, stdin io.Reader, stderr io.Writer) (string, error
 	if err != nil {
 		return "", exit(ioFailure, fmt.Errorf("failed to read the value from stdin: %w", err))
 	}
-	if encoding := textencoding.Name(b); encoding != "" {
+	if encoding := input.Name(b); encoding != "" {
 		plain.Fprintf(stderr, "Warning: the value is encoded as %s and is stored unchanged. If clients expect plain UTF-8, "+
 			"save it as UTF-8 without a byte-order mark.\n", encoding)
 	}

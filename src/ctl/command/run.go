@@ -19,8 +19,8 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/pkg/errwriter"
+	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/plain"
-	"quoin.dev/pkg/textencoding"
 )
 
 // inputBufferBytes is the buffer size for stdin.
@@ -82,7 +82,7 @@ func Run(ctx context.Context, p Process) int {
 	p.CheckDuration = cmp.Or(p.CheckDuration, perfDuration)
 	out := &errwriter.Writer{To: p.Stdout}
 	in := bufio.NewReaderSize(p.Stdin, inputBufferBytes)
-	a := &app{Process: p, ctx: ctx, stdin: in, text: textencoding.NewReader(in), rawStdout: p.Stdout}
+	a := &app{Process: p, ctx: ctx, stdin: in, text: input.NewTextReader(in), rawStdout: p.Stdout}
 	a.Stdout = out
 	if cmd, err := a.checkSubcommand((&app{Process: p}).rootCommand(), p.Args); err != nil {
 		if err = a.runMoved(cmd, err); err == nil {

@@ -11,7 +11,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
-	"quoin.dev/pkg/yamldoc"
+	"quoin.dev/pkg/input"
 )
 
 // jsonFormat writes one JSON document per line, or the equivalent YAML. Like etcdctl, it encodes the Go structs of the
@@ -131,7 +131,7 @@ func (j *jsonFormat) membership(r any) error {
 
 func (j *jsonFormat) line(b []byte) error {
 	if j.yaml {
-		if err := yamldoc.Write(j.out, b); err != nil {
+		if err := input.WriteYAML(j.out, b); err != nil {
 			return fmt.Errorf("failed to write the response as YAML: %w", err)
 		}
 		return j.out.Flush()

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"quoin.dev/pkg/clusterurl"
-	"quoin.dev/pkg/settingtext"
+	"quoin.dev/pkg/input"
 	"quoin.dev/server/internal/legacy/oldsettings"
 )
 
@@ -29,7 +29,7 @@ type ignoredSetting struct {
 // noteIgnored records an unknown setting if it concerns the bootstrap. flagName is name as a flag would be spelled, and spell does
 // the reverse.
 func (c *Config) noteIgnored(fs *flag.FlagSet, name, flagName, value string, spell func(string) string) {
-	if plain, err := settingtext.Value(value); err == nil {
+	if plain, err := input.Value(value); err == nil {
 		value = plain
 	}
 	meant, _ := similar(fs, flagName)

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"quoin.dev/pkg/settingtext"
+	"quoin.dev/pkg/input"
 )
 
 // The feature gates of etcd 3.7.
@@ -96,7 +96,7 @@ func (f *Features) Set(s string) error {
 		if !ok {
 			return fmt.Errorf("missing bool value for %s", name)
 		}
-		on, err := settingtext.Bool(strings.TrimSpace(raw))
+		on, err := input.Bool(strings.TrimSpace(raw))
 		if err != nil {
 			return fmt.Errorf("invalid value of %s=%s, err: %w", name, raw, err)
 		}

@@ -10,10 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"quoin.dev/pkg/fileformat"
-	"quoin.dev/pkg/settingtext"
-	"quoin.dev/pkg/textencoding"
-	"quoin.dev/pkg/yamldoc"
+	"quoin.dev/pkg/input"
 	"quoin.dev/server/internal/legacy/oldsettings"
 )
 
@@ -54,26 +51,26 @@ func parseDocument(path string, raw []byte) (*Config, error) {
 }
 
 // readDocument returns a map, or Null for a file without settings.
-func (c *Config) readDocument(raw []byte) (yamldoc.Value, error) {
-	document := yamldoc.Value{}
-	text, err := textencoding.Decode(raw)
+func (c *Config) readDocument(raw []byte) (input.Node, error) {
+	document := input.Node{}
+	text, err := input.Text(raw)
 	if err == nil {
-		document, err = yamldoc.ReadLeniently(text, func(err error) {
+		document, err = input.ParseYAMLLeniently(text, func(err error) {
 			c.tolerate(fmt.Errorf("%s: %w", c.ConfigFile, err), "the last value in the first document is used")
 		})
 		if err != nil {
 			err = fmt.Errorf("error converting YAML to JSON: %w", err) // etcd's message
 		}
 	}
-	format := fileformat.Detect(raw[:min(len(raw), fileformat.HeadBytes)])
+	format := input.Detect(raw[:min(len(raw), input.HeadBytes)])
 	switch {
-	case err == nil && (document.Kind == yamldoc.Map || document.Kind == yamldoc.Null):
+	case err == nil && (document.Kind == input.Mapping || document.Kind == input.Null):
 		return document, nil
 	case format.Known() && !format.IsText():
 		return document, fmt.Errorf("expected a YAML or JSON file, but it is %s", format)
 	case err != nil:
 		return document, err
-	case document.Kind == yamldoc.Scalar && strings.Contains(document.Text, "ETCD_"):
+	case document.Kind == input.Scalar && strings.Contains(document.Text, "ETCD_"):
 		return document, fmt.Errorf(`line %d: expected "name: value"; set ETCD_* variables in the environment, not in --config-file`, document.Line)
 	}
 	return document, fmt.Errorf(`line %d: expected "name: value"`, document.Line)
@@ -87,18 +84,18 @@ type fileSettings struct {
 
 // applyAll applies the settings of the file, or of a section, whose prefix ends in a dot. misspelled means that etcd does not
 // recognize the section.
-func (s fileSettings) applyAll(prefix string, fields []yamldoc.Field, misspelled bool) error {
+func (s fileSettings) applyAll(prefix string, fields []input.Field, misspelled bool) error {
 	for _, field := range fields {
-		key := prefix + settingtext.Trim(field.Key)
+		key := prefix + input.Trim(field.Key)
 		misspelled := misspelled || key != prefix+field.Key || strings.Contains(field.Key, ".")
-		if field.Kind == yamldoc.Map && s.flag(key) == nil {
+		if field.Kind == input.Mapping && s.flag(key) == nil {
 			s.noteIgnored(s.flags, key, key, "a section", asKey) // --initial-cluster can be written as a map
 			if err := s.applyAll(key+".", field.Fields, misspelled); err != nil {
 				return err
 			}
 			continue
 		}
-		if err := s.apply(key, field.Value, misspelled); err != nil {
+		if err := s.apply(key, field.Node, misspelled); err != nil {
 			return fmt.Errorf("line %d: %w", field.Line, err)
 		}
 	}
@@ -116,11 +113,11 @@ func (s fileSettings) flag(key string) *flag.Flag {
 	return s.flags.Lookup(name)
 }
 
-func (s fileSettings) apply(key string, value yamldoc.Value, misspelled bool) error {
+func (s fileSettings) apply(key string, value input.Node, misspelled bool) error {
 	f := s.flag(key)
 	all, _ := items(value, false) // no old setting is a map
 	switch {
-	case value.Kind == yamldoc.Null: // sample files list keys without values
+	case value.Kind == input.Null: // sample files list keys without values
 		return nil
 	case s.keepIfOld(oldsettings.Key, strings.ToLower(key), strings.Join(all, ",")):
 		return nil
@@ -151,11 +148,11 @@ func (s fileSettings) apply(key string, value yamldoc.Value, misspelled bool) er
 	return err
 }
 
-func (s fileSettings) tolerateAt(value yamldoc.Value, err error, effect string) {
+func (s fileSettings) tolerateAt(value input.Node, err error, effect string) {
 	s.tolerate(fmt.Errorf("%s: line %d: %w", s.ConfigFile, value.Line, err), effect)
 }
 
-func (s fileSettings) set(f *flag.Flag, key string, value yamldoc.Value) error {
+func (s fileSettings) set(f *flag.Flag, key string, value input.Node) error {
 	text, err := s.text(f, value)
 	if err != nil {
 		return fmt.Errorf("invalid value for %q: %w", key, err)
@@ -168,7 +165,7 @@ func (s fileSettings) set(f *flag.Flag, key string, value yamldoc.Value) error {
 
 // unknownKey warns about an unknown key, which may belong to a later version. An unknown TLS setting also fails
 // --check-config, because the operator may rely on a protection that is not in effect.
-func (s fileSettings) unknownKey(key string, value yamldoc.Value) {
+func (s fileSettings) unknownKey(key string, value input.Node) {
 	section, name := "", strings.ToLower(strings.ReplaceAll(key, "_", "-"))
 	if dot := strings.LastIndex(name, "."); dot >= 0 {
 		section, name = name[:dot], name[dot+1:]
@@ -192,16 +189,16 @@ func unknownTLS(key string) error {
 }
 
 // text converts a YAML value to the syntax of the corresponding flag.
-func (s fileSettings) text(f *flag.Flag, v yamldoc.Value) (string, error) {
+func (s fileSettings) text(f *flag.Flag, v input.Node) (string, error) {
 	flag := f.Value.(lenientValue)
 	switch {
-	case v.Kind == yamldoc.Scalar && flag.isDuration():
+	case v.Kind == input.Scalar && flag.isDuration():
 		return s.duration(flag, v.Text), nil
-	case v.Kind == yamldoc.Scalar:
+	case v.Kind == input.Scalar:
 		return v.Text, nil
-	case v.Kind == yamldoc.List && !flag.isList():
+	case v.Kind == input.Sequence && !flag.isList():
 		return "", errors.New("expected a single value, not a list")
-	case v.Kind == yamldoc.Map && !flag.isPairList():
+	case v.Kind == input.Mapping && !flag.isPairList():
 		return "", withHint(errors.New("unexpected nested keys"), cmp.Or(flag.form(""), "a single value"))
 	}
 	all, err := items(v, flag.isPairList())
@@ -209,11 +206,11 @@ func (s fileSettings) text(f *flag.Flag, v yamldoc.Value) (string, error) {
 }
 
 // items returns the items of a list. If pairs is set, it also accepts a map: {a: URL} becomes a=URL.
-func items(v yamldoc.Value, pairs bool) (all []string, err error) {
+func items(v input.Node, pairs bool) (all []string, err error) {
 	switch {
-	case v.Kind == yamldoc.Scalar:
+	case v.Kind == input.Scalar:
 		return []string{v.Text}, nil
-	case v.Kind == yamldoc.Null, v.Kind == yamldoc.Map && !pairs:
+	case v.Kind == input.Null, v.Kind == input.Mapping && !pairs:
 		return nil, fmt.Errorf("expected a list of strings in line %d", v.Line)
 	}
 	for _, item := range v.Items {
@@ -224,7 +221,7 @@ func items(v yamldoc.Value, pairs bool) (all []string, err error) {
 		all = append(all, below...)
 	}
 	for _, field := range v.Fields {
-		below, err := items(field.Value, pairs)
+		below, err := items(field.Node, pairs)
 		if err != nil {
 			return nil, err
 		}
@@ -238,7 +235,7 @@ func items(v yamldoc.Value, pairs bool) (all []string, err error) {
 // duration reads a bare number as nanoseconds, as etcd does in a file. It warns if the value is so small that the unit is probably
 // missing.
 func (s fileSettings) duration(flag lenientValue, text string) string {
-	n, err := strconv.ParseInt(strings.ReplaceAll(flag.normalizeInteger(settingtext.Trim(text)), "_", ""), 10, 64)
+	n, err := strconv.ParseInt(strings.ReplaceAll(flag.normalizeInteger(input.Trim(text)), "_", ""), 10, 64)
 	if err != nil {
 		return text // has a unit, or is invalid
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"quoin.dev/pkg/settingtext"
+	"quoin.dev/pkg/input"
 )
 
 // FuzzConfigFile: a file is either refused with a reason or gives settings that hold.
@@ -42,7 +42,7 @@ func FuzzFlag(f *testing.F) {
 		f.Add(name, value)
 	}
 	f.Fuzz(func(t *testing.T, name, value string) {
-		if plain, err := settingtext.Value(value); name == "config-file" || err == nil && plain == "" || strings.ContainsRune(value, 0) {
+		if plain, err := input.Value(value); name == "config-file" || err == nil && plain == "" || strings.ContainsRune(value, 0) {
 			return // an empty variable is not set
 		}
 		c, err := ParseFrom([]string{"--" + name + "=" + value}, Sources{})

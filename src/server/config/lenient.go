@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"quoin.dev/pkg/settingtext"
+	"quoin.dev/pkg/input"
 	"quoin.dev/server/internal/legacy/oldsettings"
 )
 
@@ -93,7 +93,7 @@ func (v lenientValue) read(s string) (string, error) {
 	}
 	if slices.Contains(verbatim, v.name) {
 		text := strings.TrimRight(s, "\r\n")
-		if plain, err := settingtext.Value(text); err != nil || plain != text {
+		if plain, err := input.Value(text); err != nil || plain != text {
 			v.settings.warn("quotes or spaces around a credential are treated as part of it", "setting", v.name)
 		}
 		return text, nil
@@ -107,7 +107,7 @@ func (v lenientValue) read(s string) (string, error) {
 	if v.isList() {
 		return v.readList(s)
 	}
-	text, err := settingtext.Value(s)
+	text, err := input.Value(s)
 	if err != nil {
 		return "", err
 	}
@@ -118,11 +118,11 @@ func (v lenientValue) read(s string) (string, error) {
 		return v.normalizeInteger(text), nil
 	}
 	if _, isBool := v.Get().(bool); isBool {
-		if on, err := settingtext.Bool(text); err == nil {
+		if on, err := input.Bool(text); err == nil {
 			return strconv.FormatBool(on), nil
 		}
 	}
-	if trimmed := settingtext.Trim(s); text != trimmed || v.isPath() && text != strings.TrimRight(s, "\r\n") {
+	if trimmed := input.Trim(s); text != trimmed || v.isPath() && text != strings.TrimRight(s, "\r\n") {
 		v.settings.warn("ignoring quotes or spaces around a value", "setting", v.name, "given", s, "used", text)
 	}
 	if v.isPath() && (strings.HasPrefix(text, "~/") || strings.HasSuffix(text, ",")) {
@@ -136,7 +136,7 @@ var placeholder = regexp.MustCompile(`\$[({A-Za-z_]|\{\{|%[A-Za-z_]+%`)
 
 // readList normalizes a list so that only commas separate its items.
 func (v lenientValue) readList(s string) (string, error) {
-	items, err := settingtext.List(s)
+	items, err := input.List(s)
 	if err != nil {
 		return "", err
 	}

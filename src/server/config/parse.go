@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"strings"
 
-	"quoin.dev/pkg/settingtext"
+	"quoin.dev/pkg/input"
 	"quoin.dev/server/internal/legacy/oldsettings"
 )
 
@@ -115,7 +115,7 @@ func notAFlag(arg string) error {
 	case "gateway", "grpc-proxy":
 		return fmt.Errorf("%q is not a valid flag; use quoin-proxy to run a proxy", arg)
 	}
-	if _, err := settingtext.Bool(arg); err == nil {
+	if _, err := input.Bool(arg); err == nil {
 		return fmt.Errorf("%q is not a valid flag; set a boolean flag with =, as in --pre-vote=false", arg)
 	}
 	if word := strings.TrimLeft(arg, "-\u2010\u2011\u2012\u2013\u2014\u2212"); word != arg {
@@ -180,7 +180,7 @@ func applyEnv(c *Config, fs *flag.FlagSet, env func(string) (string, bool)) erro
 	var first error
 	fs.VisitAll(func(f *flag.Flag) {
 		value, ok := env(EnvName(f.Name))
-		if plain, err := settingtext.Value(value); first != nil || !ok || err == nil && plain == "" {
+		if plain, err := input.Value(value); first != nil || !ok || err == nil && plain == "" {
 			return
 		}
 		switch {
@@ -208,7 +208,7 @@ func configFile(c *Config, env func(string) (string, bool)) string {
 		return c.ConfigFile
 	}
 	path, _ := env(EnvName("config-file"))
-	if plain, err := settingtext.Value(path); err == nil {
+	if plain, err := input.Value(path); err == nil {
 		return plain
 	}
 	return path

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/plain"
-	"quoin.dev/pkg/settingtext"
 )
 
 func init() {
@@ -61,10 +61,10 @@ func (a *app) normalizeFlags(cmd *cobra.Command, _ []string) (err error) {
 		if f.Value.Type() != "string" || err != nil {
 			return
 		}
-		bare, valueErr := settingtext.Value(f.Value.String())
+		bare, valueErr := input.Value(f.Value.String())
 		if f.Name == "initial-cluster" {
 			var members []string
-			members, valueErr = settingtext.List(f.Value.String())
+			members, valueErr = input.List(f.Value.String())
 			if slices.Contains(members, "") {
 				plain.Fprintln(cmd.ErrOrStderr(), "Warning: --initial-cluster has an empty item; check that no member is missing")
 			}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/plain"
-	"quoin.dev/pkg/settingtext"
 	"quoin.dev/utl/restore"
 	"quoin.dev/utl/storefile"
 )
@@ -116,7 +116,7 @@ type commaList struct{ to *[]string }
 func (l *commaList) Type() string   { return "string" }
 func (l *commaList) String() string { return strings.Join(*l.to, ",") }
 func (l *commaList) Set(s string) (err error) {
-	*l.to, err = settingtext.List(s)
+	*l.to, err = input.List(s)
 	return err
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.uber.org/zap"
 
-	"quoin.dev/pkg/fileformat"
+	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/vfs"
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/snap"
@@ -87,13 +87,13 @@ func (a *app) walDumpCommand() *cobra.Command {
 
 // checkWALDir returns an error if dir is not a WAL directory. The error says what dir is instead.
 func checkWALDir(dir string) error {
-	format, err := fileformat.Identify(dir)
+	format, err := input.Identify(dir)
 	switch {
 	case err != nil:
 		return err
-	case format == fileformat.WALSegment:
+	case format == input.WALSegment:
 		return fmt.Errorf("%s is a single WAL segment; specify its directory, %s", dir, filepath.Dir(dir))
-	case format != fileformat.Directory:
+	case format != input.Directory:
 		return fmt.Errorf("%s is a file%s; specify a data directory or a WAL directory", dir, formatSuffix(format))
 	}
 	segments, _ := filepath.Glob(filepath.Join(dir, "*.wal*")) // fails only for a malformed pattern
@@ -101,15 +101,15 @@ func checkWALDir(dir string) error {
 		return fmt.Errorf("no WAL segments in %s; specify a data directory or a WAL directory", dir)
 	}
 	for _, segment := range segments {
-		format, err := fileformat.Identify(segment)
-		if err == nil && format.Known() && format != fileformat.WALSegment {
+		format, err := input.Identify(segment)
+		if err == nil && format.Known() && format != input.WALSegment {
 			return fmt.Errorf("%s is %s", segment, format)
 		}
 	}
 	return nil
 }
 
-func formatSuffix(format fileformat.Format) string {
+func formatSuffix(format input.Format) string {
 	if !format.Known() {
 		return ""
 	}
@@ -176,13 +176,13 @@ func (a *app) walSnapshotsCommand() *cobra.Command {
 
 // snapFiles returns the .snap files in a directory, oldest first, or path itself if it is a file. A new member has none yet.
 func snapFiles(path string) ([]string, error) {
-	format, err := fileformat.Identify(path)
+	format, err := input.Identify(path)
 	switch {
 	case err != nil:
 		return nil, err
-	case format != fileformat.Directory && format.Known() && format != fileformat.RaftSnap:
+	case format != input.Directory && format.Known() && format != input.RaftSnap:
 		return nil, fmt.Errorf("%s is not a raft snapshot; it is %s", path, format)
-	case format != fileformat.Directory:
+	case format != input.Directory:
 		return []string{path}, nil
 	}
 	files, err := filepath.Glob(filepath.Join(path, "*.snap"))

@@ -15,8 +15,8 @@ import (
 	"github.com/olekukonko/tablewriter"
 	"github.com/olekukonko/tablewriter/tw"
 
+	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/plain"
-	"quoin.dev/pkg/yamldoc"
 )
 
 // Formats lists the values that --write-out takes, sorted: those of etcdutl, and yaml.
@@ -111,7 +111,7 @@ func WriteDocument(out io.Writer, format string, v any) error {
 		return fmt.Errorf("failed to encode %T: %w", v, err)
 	}
 	if format == "yaml" {
-		return yamldoc.Write(out, b)
+		return input.WriteYAML(out, b)
 	}
 	_, err = out.Write(append(b, '\n'))
 	return err

@@ -11,21 +11,21 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/pkg/damage"
-	"quoin.dev/pkg/fileformat"
 	"quoin.dev/pkg/human"
+	"quoin.dev/pkg/input"
 	"quoin.dev/storage/backend"
 )
 
 // CheckFormat rejects a file whose first bytes identify a format other than a database. The error names the format and gives
 // advice. An unrecognized file passes, since it may be a corrupt database.
 func CheckFormat(path string) error {
-	format, err := fileformat.Identify(path)
+	format, err := input.Identify(path)
 	switch {
 	case err != nil:
 		return err
-	case !format.Known() || format == fileformat.Database:
+	case !format.Known() || format == input.Database:
 		return nil
-	case format == fileformat.Directory && exists(InDataDir(path)):
+	case format == input.Directory && exists(InDataDir(path)):
 		return fmt.Errorf("%w: %s is a data directory; specify a snapshot or %s", ErrInvalid, path, InDataDir(path))
 	case format.Next == "":
 		return fmt.Errorf("%w: %s is %s; specify a snapshot or a data directory's member/snap/db", ErrInvalid, path, format)
@@ -53,7 +53,7 @@ func explainCorruption(path string, err error) error {
 	if other := CheckFormat(path); errors.Is(other, ErrInvalid) {
 		return other
 	}
-	if format, _ := fileformat.Identify(path); !format.Known() {
+	if format, _ := input.Identify(path); !format.Known() {
 		return fmt.Errorf("%w: %s has an unknown format; if it is encrypted or compressed, decrypt or decompress it; "+
 			"otherwise it is corrupt, so copy it again or use another snapshot", ErrInvalid, path)
 	}

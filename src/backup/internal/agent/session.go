@@ -13,7 +13,7 @@ import (
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/backup/internal/increment"
 	"quoin.dev/backup/internal/source"
-	"quoin.dev/pkg/settingtext"
+	"quoin.dev/pkg/input"
 )
 
 // A session is a connection to a member whose timeline is known.
@@ -39,7 +39,7 @@ func (a *Agent) connect(ctx context.Context, forIncrements bool) (*session, erro
 	cfg := a.Cluster
 	if a.PasswordFile != "" {
 		var err error
-		if cfg.Password, err = settingtext.ReadPassword(a.PasswordFile); err != nil {
+		if cfg.Password, err = input.ReadPassword(a.PasswordFile); err != nil {
 			return nil, err
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"quoin.dev/pkg/settingtext"
+	"quoin.dev/pkg/input"
 )
 
 // A Rule keeps one full copy per Interval until it is Age old. An Interval of 0 keeps all of them.
@@ -20,7 +20,7 @@ type Policy []Rule
 
 // ParsePolicy parses a list of AGE:INTERVAL or AGE, such as "7d:1h,90d:1d".
 func ParsePolicy(text string) (Policy, error) {
-	items, err := settingtext.List(text)
+	items, err := input.List(text)
 	if err != nil {
 		return nil, err
 	}

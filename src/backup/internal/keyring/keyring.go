@@ -14,8 +14,8 @@ import (
 
 	"filippo.io/age"
 
+	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/plain"
-	"quoin.dev/pkg/textencoding"
 )
 
 // ErrNoKey means that an object is encrypted to keys whose secrets are not at hand.
@@ -88,7 +88,7 @@ func readIdentities(name string) ([]age.Identity, error) {
 	if err != nil {
 		return nil, err
 	}
-	if text, err = textencoding.Decode(text); err != nil {
+	if text, err = input.Text(text); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	var trimmed []byte

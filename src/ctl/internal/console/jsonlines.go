@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"quoin.dev/pkg/textencoding"
+	"quoin.dev/pkg/input"
 )
 
 // A record is one line of an export. Keys and values that are not UTF-8 are in base64.
@@ -60,7 +60,7 @@ func (r *request) export(w io.Writer) error {
 
 // parseImport checks a whole file before anything is written. It also counts the keys that had a lease.
 func parseImport(file []byte, prefix string) (writes []write, leased int, err error) {
-	if file, err = textencoding.Decode(file); err != nil {
+	if file, err = input.Text(file); err != nil {
 		return nil, 0, err
 	}
 	n, lineOf := 0, map[string]int{}

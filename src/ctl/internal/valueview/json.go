@@ -52,7 +52,7 @@ func fitsIndented(value []byte) bool {
 	return true
 }
 
-// json converts valid JSON to YAML nodes. yamldoc.Write does not fit here: it has no limits and rejects some JSON escapes.
+// json converts valid JSON to YAML nodes. input.WriteYAML does not fit here: it has no limits and rejects some JSON escapes.
 func (d *decoder) json(value []byte, depth int) *yaml.Node {
 	tokens := json.NewDecoder(bytes.NewReader(value))
 	tokens.UseNumber()

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"quoin.dev/pkg/settingtext"
+	"quoin.dev/pkg/input"
 )
 
 // Source is where a setting was written.
@@ -64,7 +64,7 @@ func (s Setting) IsDiscovery() bool { return s.Name == "discovery" && s.plain() 
 
 // Advice says what to do about a setting without a replacement. It is empty if nothing is lost.
 func (s Setting) Advice() string {
-	if on, err := settingtext.Bool(s.plain()); err == nil && !on {
+	if on, err := input.Bool(s.plain()); err == nil && !on {
 		return ""
 	}
 	return rules[s.Name].advice
@@ -91,7 +91,7 @@ func (s Setting) String() string {
 
 // plain returns the value without surrounding quotes and spaces.
 func (s Setting) plain() string {
-	if text, err := settingtext.Value(s.Value); err == nil {
+	if text, err := input.Value(s.Value); err == nil {
 		return text
 	}
 	return s.Value

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"quoin.dev/pkg/settingtext"
+	"quoin.dev/pkg/input"
 )
 
 // Gates is the name of a translated setting whose value is one feature gate, as "Name=true".
@@ -54,7 +54,7 @@ func (s Setting) Translate(to Target) (note string) {
 // replacement returns the current setting with the same meaning. Its name is empty if there is none.
 func (s Setting) replacement() (Setting, error) {
 	r := rules[s.Name]
-	on, err := settingtext.Bool(s.plain())
+	on, err := input.Bool(s.plain())
 	switch {
 	case r.boolean && err != nil:
 		return Setting{}, fmt.Errorf("expected true or false, not %q", s.Value)

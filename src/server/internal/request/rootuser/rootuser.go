@@ -14,7 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/pkg/settingtext"
+	"quoin.dev/pkg/input"
 
 	"quoin.dev/server/auth"
 	"quoin.dev/server/internal/base/sleep"
@@ -32,7 +32,7 @@ const (
 
 // Read returns the password in a file.
 func Read(path string) (string, error) {
-	password, err := settingtext.ReadPassword(path)
+	password, err := input.ReadPassword(path)
 	if len(password) > maxPasswordBytes {
 		return "", fmt.Errorf("the password in %s is longer than %d bytes", path, maxPasswordBytes)
 	}

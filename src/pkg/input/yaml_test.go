@@ -1,27 +1,27 @@
-package yamldoc_test
+package input_test
 
 import (
 	"fmt"
 	"strings"
 	"testing"
 
-	"quoin.dev/pkg/yamldoc"
+	"quoin.dev/pkg/input"
 )
 
 // plain writes a value in one line, with its words as they were written.
-func plain(v yamldoc.Value) string {
+func plain(v input.Node) string {
 	var parts []string
 	switch v.Kind {
-	case yamldoc.Null:
+	case input.Null:
 		return "null"
-	case yamldoc.List:
+	case input.Sequence:
 		for _, item := range v.Items {
 			parts = append(parts, plain(item))
 		}
 		return "[" + strings.Join(parts, " ") + "]"
-	case yamldoc.Map:
+	case input.Mapping:
 		for _, f := range v.Fields {
-			parts = append(parts, fmt.Sprintf("%s@%d:%s", f.Key, f.Line, plain(f.Value)))
+			parts = append(parts, fmt.Sprintf("%s@%d:%s", f.Key, f.Line, plain(f.Node)))
 		}
 		return "{" + strings.Join(parts, " ") + "}"
 	}
@@ -43,7 +43,7 @@ func TestRead(t *testing.T) {
 		"a: b\n---\n":          "{a@1:<b>}",
 		"%YAML 1.2\n---\na: b": "{a@3:<b>}",
 	} {
-		if got, err := yamldoc.Read([]byte(in)); err != nil || plain(got) != want {
+		if got, err := input.ParseYAML([]byte(in)); err != nil || plain(got) != want {
 			t.Errorf("%q: got %s, %v, want %s", in, plain(got), err, want)
 		}
 	}
@@ -77,7 +77,7 @@ func TestReadErrors(t *testing.T) {
 		"a: b\n  c: d":                 "(line 2 is indented further than the setting above it)",
 		"a:\n  b: c\n   d: e":          "(line 3 is indented further than the setting above it)",
 	} {
-		if got, err := yamldoc.Read([]byte(in)); err == nil || !strings.Contains(err.Error(), want) {
+		if got, err := input.ParseYAML([]byte(in)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %s, %v, want %q", in, plain(got), err, want)
 		}
 	}
@@ -89,7 +89,7 @@ func FuzzRead(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
-		if v, err := yamldoc.Read(text); err == nil && v.Line < 1 {
+		if v, err := input.ParseYAML(text); err == nil && v.Line < 1 {
 			t.Errorf("%q: a value without a line", text)
 		}
 	})

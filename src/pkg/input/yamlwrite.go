@@ -1,8 +1,4 @@
-// Package yamldoc reads and writes YAML documents. Read also accepts JSON and preserves the source text of scalars. Write
-// converts JSON to YAML and preserves the keys and their order.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
-package yamldoc
+package input
 
 import (
 	"bytes"
@@ -14,19 +10,19 @@ import (
 
 const indentSpaces = 2
 
-// Write converts each line of text, a JSON document, to YAML and precedes it with the separator `---`. Numbers keep all their
+// WriteYAML converts each line of text, a JSON document, to YAML and precedes it with the separator `---`. Numbers keep all their
 // digits. It holds one document in memory at a time.
-func Write(w io.Writer, text []byte) error {
+func WriteYAML(w io.Writer, text []byte) error {
 	for line := range bytes.Lines(text) {
-		if err := write(w, line); err != nil {
+		if err := writeDocument(w, line); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// write converts one single-line JSON document. JSON is flow-style YAML, so only the style changes.
-func write(w io.Writer, document []byte) error {
+// writeDocument converts one single-line JSON document. JSON is flow-style YAML, so only the style changes.
+func writeDocument(w io.Writer, document []byte) error {
 	var root yaml.Node
 	if err := yaml.Unmarshal(document, &root); err != nil {
 		return fmt.Errorf("read a JSON document: %w", err)

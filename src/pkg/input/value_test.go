@@ -1,4 +1,4 @@
-package settingtext_test
+package input_test
 
 import (
 	"errors"
@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"quoin.dev/pkg/settingtext"
+	"quoin.dev/pkg/input"
 )
 
 func TestValue(t *testing.T) {
@@ -24,12 +24,12 @@ func TestValue(t *testing.T) {
 		`{"maxsize": 1}`:     `{"maxsize": 1}`,
 		"/srv/o'brien":       "/srv/o'brien",
 	} {
-		if got, err := settingtext.Value(in); err != nil || got != want {
+		if got, err := input.Value(in); err != nil || got != want {
 			t.Errorf("%q: got %q, %v", in, got, err)
 		}
 	}
 	for _, in := range []string{`"`, `"/my`, `data"`, `'/data"`, `"a","b"`, `"a" "b"`} {
-		if got, err := settingtext.Value(in); !errors.Is(err, settingtext.ErrQuote) {
+		if got, err := input.Value(in); !errors.Is(err, input.ErrQuote) {
 			t.Errorf("%q: got %q, %v", in, got, err)
 		}
 	}
@@ -37,12 +37,12 @@ func TestValue(t *testing.T) {
 
 func TestBool(t *testing.T) {
 	for text, want := range map[string]bool{"true": true, "1": true, "Yes": true, "ON": true, "f": false, "no": false, "Off": false, "n": false} {
-		if got, err := settingtext.Bool(text); got != want || err != nil {
+		if got, err := input.Bool(text); got != want || err != nil {
 			t.Errorf("%q: got %v, %v", text, got, err)
 		}
 	}
 	for _, text := range []string{"", "2", "enabled"} {
-		if got, err := settingtext.Bool(text); err == nil {
+		if got, err := input.Bool(text); err == nil {
 			t.Errorf("%q: got %v", text, got)
 		}
 	}
@@ -69,13 +69,13 @@ func TestList(t *testing.T) {
 		`"one=http://a:1","two=http://b:1"`:  "one=http://a:1 two=http://b:1",
 		"one = http://a:1":                   "one=http://a:1",
 	} {
-		got, err := settingtext.List(in)
+		got, err := input.List(in)
 		if err != nil || strings.Join(got, " ") != want {
 			t.Errorf("%q: got %q, %v", in, got, err)
 		}
 	}
 	for _, in := range []string{`"a,b`, `one="http://a:1`, `a,b"`} {
-		if got, err := settingtext.List(in); !errors.Is(err, settingtext.ErrQuote) {
+		if got, err := input.List(in); !errors.Is(err, input.ErrQuote) {
 			t.Errorf("%q: got %q, %v", in, got, err)
 		}
 	}
@@ -87,11 +87,11 @@ func FuzzList(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		items, err := settingtext.List(s)
+		items, err := input.List(s)
 		if err != nil || strings.ContainsAny(s, "[]\"'`\n\r\u201c\u201d\u201e\u2018\u2019\ufeff\u200b") {
 			return
 		}
-		if again, err := settingtext.List(strings.Join(items, ",")); err != nil || !slices.Equal(items, again) {
+		if again, err := input.List(strings.Join(items, ",")); err != nil || !slices.Equal(items, again) {
 			t.Errorf("%q: %q became %q, %v", s, items, again, err)
 		}
 	})

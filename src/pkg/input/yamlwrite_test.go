@@ -1,4 +1,4 @@
-package yamldoc_test
+package input_test
 
 import (
 	"bytes"
@@ -11,7 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"quoin.dev/pkg/yamldoc"
+	"quoin.dev/pkg/input"
 )
 
 func TestWrite(t *testing.T) {
@@ -41,7 +41,7 @@ null
 []
 `
 	var out bytes.Buffer
-	if err := yamldoc.Write(&out, []byte(in)); err != nil || out.String() != want {
+	if err := input.WriteYAML(&out, []byte(in)); err != nil || out.String() != want {
 		t.Errorf("error %v, wrote\n%s\nwant\n%s", err, out.String(), want)
 	}
 }
@@ -59,7 +59,7 @@ func TestWriteLosesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		var out bytes.Buffer
-		if err := yamldoc.Write(&out, in); err != nil {
+		if err := input.WriteYAML(&out, in); err != nil {
 			t.Errorf("%s: %v", in, err)
 			continue
 		}
@@ -71,11 +71,11 @@ func TestWriteLosesNothing(t *testing.T) {
 }
 
 func TestWriteFails(t *testing.T) {
-	if err := yamldoc.Write(&bytes.Buffer{}, []byte(`{"a":`)); err == nil {
+	if err := input.WriteYAML(&bytes.Buffer{}, []byte(`{"a":`)); err == nil {
 		t.Error("half a document was taken for one")
 	}
 	broken := errors.New("broken pipe")
-	if err := yamldoc.Write(writer{broken}, []byte(`{}`)); !errors.Is(err, broken) {
+	if err := input.WriteYAML(writer{broken}, []byte(`{}`)); !errors.Is(err, broken) {
 		t.Errorf("got error %v", err)
 	}
 }

@@ -1,8 +1,4 @@
-// Package settingtext strips what shells, templates and editors leave around a setting's value: white space, stray quotes, and
-// the brackets and trailing comma of a list.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
-package settingtext
+package input
 
 import (
 	"errors"

@@ -1,4 +1,4 @@
-package fileformat
+package input
 
 import (
 	"bytes"
@@ -20,7 +20,7 @@ func detectText(head []byte) Format {
 	case bytes.HasPrefix(start, []byte("{")):
 		return JSON
 	}
-	return Text
+	return TextFile
 }
 
 // isText reports whether the beginning of a file is text in UTF-8. Its last character may be cut off.

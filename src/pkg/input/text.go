@@ -1,7 +1,4 @@
-// Package textencoding reads text in the encodings that editors and shells save it in.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
-package textencoding
+package input
 
 import (
 	"bufio"
@@ -21,13 +18,13 @@ var (
 // ErrUTF16 means that a text in UTF-16 ends in half a character.
 var ErrUTF16 = errors.New("the text is truncated UTF-16; save it as UTF-8")
 
-// Decode converts text to UTF-8 without a byte-order mark (BOM). It accepts UTF-8, and UTF-16 in either byte order, with or
+// Text converts text to UTF-8 without a byte-order mark (BOM). It accepts UTF-8, and UTF-16 in either byte order, with or
 // without a BOM. It preserves line endings. Do not use it on values that may be binary, because it could alter them.
 //
 // Errors say what is wrong and how to save the text. For another encoding, such as Windows-1252, the error names the first line
 // that is not valid UTF-8.
-func Decode(raw []byte) ([]byte, error) {
-	text, err := io.ReadAll(NewReader(bufio.NewReader(bytes.NewReader(raw))))
+func Text(raw []byte) ([]byte, error) {
+	text, err := io.ReadAll(NewTextReader(bufio.NewReader(bytes.NewReader(raw))))
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-package textencoding_test
+package input_test
 
 import (
 	"bufio"
@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/text/encoding/unicode"
 
-	"quoin.dev/pkg/textencoding"
+	"quoin.dev/pkg/input"
 )
 
 func TestReader(t *testing.T) {
@@ -30,19 +30,19 @@ func TestReader(t *testing.T) {
 			"UTF-16BE, unmarked": encoded(unicode.BigEndian, unicode.IgnoreBOM, want),
 		}
 		for name, form := range forms {
-			got, err := io.ReadAll(textencoding.NewReader(bufio.NewReader(strings.NewReader(form))))
+			got, err := io.ReadAll(input.NewTextReader(bufio.NewReader(strings.NewReader(form))))
 			if err != nil || string(got) != want {
 				t.Errorf("%s: got %.40q, %v; want %.40q", name, got, err, want)
 			}
 		}
 	}
 	for _, text := range []string{"\xef", "\xef\xbb", "é"} {
-		if got, err := io.ReadAll(textencoding.NewReader(bufio.NewReader(strings.NewReader(text)))); err != nil || string(got) != text {
+		if got, err := io.ReadAll(input.NewTextReader(bufio.NewReader(strings.NewReader(text)))); err != nil || string(got) != text {
 			t.Errorf("%q: got %q, %v", text, got, err)
 		}
 	}
 	broken := bufio.NewReader(iotest.ErrReader(io.ErrClosedPipe))
-	if _, err := io.ReadAll(textencoding.NewReader(broken)); err != io.ErrClosedPipe {
+	if _, err := io.ReadAll(input.NewTextReader(broken)); err != io.ErrClosedPipe {
 		t.Errorf("got error %v", err)
 	}
 }
@@ -51,7 +51,7 @@ func TestReader(t *testing.T) {
 func TestReaderDoesNotWaitForMore(t *testing.T) {
 	typed, stdin := io.Pipe()
 	go func() { _, _ = io.WriteString(stdin, "\n") }() // and nothing more
-	line, err := bufio.NewReader(textencoding.NewReader(bufio.NewReader(typed))).ReadString('\n')
+	line, err := bufio.NewReader(input.NewTextReader(bufio.NewReader(typed))).ReadString('\n')
 	if line != "\n" || err != nil {
 		t.Errorf("got %q, %v", line, err)
 	}
@@ -62,7 +62,7 @@ func TestReaderDoesNotWaitForMore(t *testing.T) {
 func TestReaderTakesNoMoreThanItReturns(t *testing.T) {
 	for _, text := range []string{"\ufeffp\nrest", "\xff\xfep\x00\n\x00rest"} {
 		in := bufio.NewReader(strings.NewReader(text))
-		r, one := textencoding.NewReader(in), make([]byte, 1)
+		r, one := input.NewTextReader(in), make([]byte, 1)
 		for one[0] != '\n' {
 			if _, err := io.ReadFull(r, one); err != nil {
 				t.Fatal(err)
@@ -78,7 +78,7 @@ func TestName(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "", "\xef": "", "text": "", "\xff": "", "\ufefftext": "UTF-8 with a byte-order mark", "\xff\xfet\x00": "UTF-16", "\xfe\xff\x00t": "UTF-16",
 	} {
-		if got := textencoding.Name([]byte(text)); got != want {
+		if got := input.Name([]byte(text)); got != want {
 			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	}

@@ -1,4 +1,4 @@
-package fileformat_test
+package input_test
 
 import (
 	"archive/tar"
@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"quoin.dev/pkg/fileformat"
+	"quoin.dev/pkg/input"
 )
 
 func gzipped(t *testing.T) []byte {
@@ -76,7 +76,7 @@ func TestDetect(t *testing.T) {
 		{make([]byte, 600), "filled with zeros at the start: "},
 		{[]byte("\x91\x03\xe2\x00\xb8\x77\x01\x5c"), ""}, // noise
 	} {
-		got := fileformat.Detect(tt.data)
+		got := input.Detect(tt.data)
 		if !strings.HasPrefix(got.String(), tt.want) || got.Known() != (tt.want != "") {
 			t.Errorf("%q: got %q, want %q", tt.data[:min(len(tt.data), 30)], got, tt.want)
 		}
@@ -86,25 +86,25 @@ func TestDetect(t *testing.T) {
 func TestIdentify(t *testing.T) {
 	dir := t.TempDir()
 	name := filepath.Join(dir, "file")
-	for _, content := range []string{"", "short", strings.Repeat("long ", fileformat.HeadBytes)} {
+	for _, content := range []string{"", "short", strings.Repeat("long ", input.HeadBytes)} {
 		if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		want := fileformat.Text
+		want := input.TextFile
 		if content == "" {
-			want = fileformat.Empty
+			want = input.Empty
 		}
-		if got, err := fileformat.Identify(name); err != nil || got != want {
+		if got, err := input.Identify(name); err != nil || got != want {
 			t.Errorf("%d bytes: got %q, %v", len(content), got, err)
 		}
 	}
-	if got, err := fileformat.Identify(dir); err != nil || got != fileformat.Directory {
+	if got, err := input.Identify(dir); err != nil || got != input.Directory {
 		t.Errorf("a directory: got %q, %v", got, err)
 	}
-	if got, err := fileformat.Identify(os.DevNull); err != nil || got != fileformat.Stream {
+	if got, err := input.Identify(os.DevNull); err != nil || got != input.Stream {
 		t.Errorf("a device: got %q, %v", got, err)
 	}
-	if _, err := fileformat.Identify(filepath.Join(dir, "none")); !os.IsNotExist(err) {
+	if _, err := input.Identify(filepath.Join(dir, "none")); !os.IsNotExist(err) {
 		t.Errorf("got %v, want %v", err, fs.ErrNotExist)
 	}
 }
@@ -115,7 +115,7 @@ func FuzzDetect(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, head []byte) {
-		if got := fileformat.Detect(head); got.Known() != (got.String() != "") {
+		if got := input.Detect(head); got.Known() != (got.String() != "") {
 			t.Errorf("got %q", got)
 		}
 	})

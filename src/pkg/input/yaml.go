@@ -1,4 +1,4 @@
-package yamldoc
+package input
 
 import (
 	"bytes"
@@ -14,50 +14,50 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Kind is the type of a Value.
+// Kind is the type of a Node.
 type Kind int
 
 // The kinds of values. A key without a value is also Null.
 const (
 	Null Kind = iota
 	Scalar
-	List
-	Map
+	Sequence
+	Mapping
 )
 
-// Value is a node of a document. Scalars keep their source text: the caller decides whether `no`, `0123` or `1e3` is a string,
+// Node is a node of a document. Scalars keep their source text: the caller decides whether `no`, `0123` or `1e3` is a string,
 // a boolean or a number.
-type Value struct {
+type Node struct {
 	Kind   Kind
 	Line   int     // in the document, from 1
 	Text   string  // of a Scalar, without quotes
-	Items  []Value // of a List
-	Fields []Field // of a Map, in their order, each key once
+	Items  []Node  // of a Sequence
+	Fields []Field // of a Mapping, in their order, each key once
 }
 
 // Field is a key with its value.
 type Field struct {
 	Key string
-	Value
+	Node
 }
 
 // maxValues limits the number of values in a document after alias expansion.
 const maxValues = 10_000
 
-// Read reads a text that is one document in YAML or JSON. An empty text is Null. Errors name the line.
-func Read(text []byte) (Value, error) {
+// ParseYAML reads a text that is one document in YAML or JSON. An empty text is Null. Errors name the line.
+func ParseYAML(text []byte) (Node, error) {
 	var first error
-	v, err := ReadLeniently(text, func(err error) { first = cmp.Or(first, err) })
+	v, err := ParseYAMLLeniently(text, func(err error) { first = cmp.Or(first, err) })
 	if first != nil {
-		return Value{}, first
+		return Node{}, first
 	}
 	return v, err
 }
 
-// ReadLeniently is Read, except that the last of duplicate keys wins and that text after the first document is ignored. It passes
-// the error that Read would return for these to warn.
-func ReadLeniently(text []byte, warn func(error)) (Value, error) {
-	r := reader{text: text, line: 1, warn: warn}
+// ParseYAMLLeniently is ParseYAML, except that the last of duplicate keys wins and that text after the first document is ignored. It passes
+// the error that ParseYAML would return for these to warn.
+func ParseYAMLLeniently(text []byte, warn func(error)) (Node, error) {
+	r := yamlReader{text: text, line: 1, warn: warn}
 	if json.Valid(text) { // the YAML library rejects some valid JSON: certain escapes, and tabs
 		r.tokens = json.NewDecoder(bytes.NewReader(text))
 		r.tokens.UseNumber()
@@ -69,9 +69,9 @@ func ReadLeniently(text []byte, warn func(error)) (Value, error) {
 	documents := yaml.NewDecoder(bytes.NewReader(text))
 	var root, second yaml.Node
 	if err := documents.Decode(&root); errors.Is(err, io.EOF) {
-		return Value{Line: 1}, nil
+		return Node{Line: 1}, nil
 	} else if err != nil {
-		return Value{}, explain(text, err)
+		return Node{}, explain(text, err)
 	}
 	if err := documents.Decode(&second); err == nil && second.Content[0].Tag != "!!null" {
 		warn(fmt.Errorf("line %d: found a second YAML document; remove the --- separator", second.Content[0].Line))
@@ -143,8 +143,8 @@ func isYAML(line, value string, text []byte) bool {
 	return goesOn || isAlias || yaml.Unmarshal([]byte(line), new(yaml.Node)) == nil
 }
 
-// reader reads one document.
-type reader struct {
+// yamlReader reads one document.
+type yamlReader struct {
 	values int // how many were read
 	warn   func(error)
 
@@ -156,7 +156,7 @@ type reader struct {
 }
 
 // yaml converts a node and what is below it.
-func (r *reader) yaml(n *yaml.Node) (v Value, err error) {
+func (r *yamlReader) yaml(n *yaml.Node) (v Node, err error) {
 	if r.values++; r.values > maxValues {
 		return v, fmt.Errorf("line %d: the document has more than %d values; look for an alias that contains itself", n.Line, maxValues)
 	}
@@ -170,7 +170,7 @@ func (r *reader) yaml(n *yaml.Node) (v Value, err error) {
 		}
 		v.Kind, v.Text = Scalar, n.Value
 	case yaml.SequenceNode:
-		v.Kind = List
+		v.Kind = Sequence
 		for _, item := range n.Content {
 			item, err := r.yaml(item)
 			if err != nil {
@@ -184,9 +184,9 @@ func (r *reader) yaml(n *yaml.Node) (v Value, err error) {
 	return v, nil
 }
 
-func (r *reader) yamlFields(v *Value, n *yaml.Node) error {
-	v.Kind = Map
-	var merged []Value
+func (r *yamlReader) yamlFields(v *Node, n *yaml.Node) error {
+	v.Kind = Mapping
+	var merged []Node
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key := n.Content[i]
 		value, err := r.yaml(n.Content[i+1])
@@ -213,12 +213,12 @@ func (r *reader) yamlFields(v *Value, n *yaml.Node) error {
 	return nil
 }
 
-func (v *Value) index(key string) int {
+func (v *Node) index(key string) int {
 	return slices.IndexFunc(v.Fields, func(f Field) bool { return f.Key == key })
 }
 
 // add appends a field to v, and removes an earlier one with the same key.
-func (r *reader) add(v *Value, key string, line int, value Value) {
+func (r *yamlReader) add(v *Node, key string, line int, value Node) {
 	if i := v.index(key); i >= 0 {
 		r.warn(fmt.Errorf("line %d: key %q already set in line %d", line, key, v.Fields[i].Line))
 		v.Fields = slices.Delete(v.Fields, i, i+1)
@@ -228,7 +228,7 @@ func (r *reader) add(v *Value, key string, line int, value Value) {
 }
 
 // json converts the next value. The input must be valid JSON.
-func (r *reader) json() (v Value, err error) {
+func (r *yamlReader) json() (v Node, err error) {
 	token, err := r.tokens.Token()
 	if err != nil {
 		return v, err
@@ -250,10 +250,10 @@ func (r *reader) json() (v Value, err error) {
 	return v, nil
 }
 
-func (r *reader) jsonContent(v *Value, isMap bool) error {
-	v.Kind = List
+func (r *yamlReader) jsonContent(v *Node, isMap bool) error {
+	v.Kind = Sequence
 	if isMap {
-		v.Kind = Map
+		v.Kind = Mapping
 	}
 	for r.tokens.More() {
 		item, err := r.json()

@@ -1,4 +1,4 @@
-package textencoding_test
+package input_test
 
 import (
 	"bytes"
@@ -7,7 +7,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"quoin.dev/pkg/textencoding"
+	"quoin.dev/pkg/input"
 )
 
 func inUTF16(text string, order binary.AppendByteOrder) []byte {
@@ -28,12 +28,12 @@ func TestDecode(t *testing.T) {
 		"UTF-16LE without a mark": inUTF16(text, binary.LittleEndian),
 		"UTF-16BE without a mark": inUTF16(text, binary.BigEndian),
 	} {
-		if got, err := textencoding.Decode(raw); err != nil || string(got) != text {
+		if got, err := input.Text(raw); err != nil || string(got) != text {
 			t.Errorf("%s: got %q, %v", name, got, err)
 		}
 	}
 	for _, text := range []string{"", "a", "\ufeff"} {
-		if got, err := textencoding.Decode([]byte(text)); err != nil || string(got) != strings.TrimPrefix(text, "\ufeff") {
+		if got, err := input.Text([]byte(text)); err != nil || string(got) != strings.TrimPrefix(text, "\ufeff") {
 			t.Errorf("%q: got %q, %v", text, got, err)
 		}
 	}
@@ -44,7 +44,7 @@ func TestDecodeErrors(t *testing.T) {
 		"a: b\nc: d\xe9j\xe0 vu\n": "line 2 is not UTF-8 (byte 0xe9); save the text as UTF-8",
 		"\xff\xfea\x00b":           "truncated UTF-16",
 	} {
-		if got, err := textencoding.Decode([]byte(raw)); err == nil || !strings.Contains(err.Error(), want) {
+		if got, err := input.Text([]byte(raw)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %q, %v", raw, got, err)
 		}
 	}
@@ -56,11 +56,11 @@ func FuzzDecode(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		got, err := textencoding.Decode(raw)
+		got, err := input.Text(raw)
 		if err != nil || bytes.ContainsAny(got, "\x00\ufeff") {
 			return
 		}
-		if again, err := textencoding.Decode(got); err != nil || !bytes.Equal(again, got) {
+		if again, err := input.Text(got); err != nil || !bytes.Equal(again, got) {
 			t.Errorf("%q became %q and then %q, %v", raw, got, again, err)
 		}
 	})

@@ -1,4 +1,4 @@
-package settingtext
+package input
 
 import (
 	"os"

@@ -1,4 +1,4 @@
-package textencoding
+package input
 
 import (
 	"bufio"
@@ -9,9 +9,9 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// NewReader returns a reader that converts in to UTF-8 without a byte-order mark (BOM). It does not read ahead, so another
+// NewTextReader returns a reader that converts in to UTF-8 without a byte-order mark (BOM). It does not read ahead, so another
 // reader can continue on in after the end of a line.
-func NewReader(in *bufio.Reader) io.Reader { return &reader{in: in} }
+func NewTextReader(in *bufio.Reader) io.Reader { return &reader{in: in} }
 
 type reader struct {
 	in   *bufio.Reader

@@ -1,9 +1,4 @@
-// Package fileformat identifies the format of a file that was passed by mistake. An error message can then say what the file is
-// and what to do. Typical cases are a backup that is still compressed or encrypted, a downloaded error page, and another
-// program's file.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
-package fileformat
+package input
 
 import (
 	"bytes"
@@ -44,14 +39,14 @@ var (
 	WALSegment  = Format{"a WAL segment", ""}
 	RaftSnap    = Format{"a raft snapshot (.snap), which holds no keys", ""}
 	Certificate = Format{"a PEM file with a certificate or key", ""}
-	Text        = Format{"a text file", ""}
+	TextFile    = Format{"a text file", ""}
 	JSON        = Format{"a JSON document", "if it was downloaded, it is probably an error response; read it, then download the file again"}
 	// PowerShell 5 re-encodes redirected output as UTF-16, which corrupts any binary file.
 	UTF16 = Format{"a UTF-16 text file", "PowerShell's > corrupts binary output; create the file again from cmd.exe, or with the program's output file option"}
 )
 
 // IsText reports whether the format is plausible input for a program that reads text.
-func (f Format) IsText() bool { return f == Text || f == JSON || f == UTF16 }
+func (f Format) IsText() bool { return f == TextFile || f == JSON || f == UTF16 }
 
 // Identify detects the format of the file at path. Errors are those of opening and reading it.
 func Identify(path string) (Format, error) {
