@@ -77,9 +77,9 @@ func argOrStdin(args []string, stdin io.Reader, stderr io.Writer) (string, error
 	if err != nil {
 		return "", exit(ioFailure, fmt.Errorf("failed to read the value from stdin: %w", err))
 	}
-	if encoding := input.Name(b); encoding != "" {
-		plain.Fprintf(stderr, "Warning: the value is encoded as %s and is stored unchanged. If clients expect plain UTF-8, "+
-			"save it as UTF-8 without a byte-order mark.\n", encoding)
+	if input.HasByteOrderMark(b) {
+		plain.Fprintln(stderr, "Warning: the value starts with a byte-order mark and is stored unchanged. If clients expect "+
+			"plain UTF-8, save it as UTF-8 without the mark.")
 	}
 	if len(b) == 0 {
 		return "", errPutArgs

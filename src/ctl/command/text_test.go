@@ -110,8 +110,8 @@ func TestValuesStayAsTheyAre(t *testing.T) {
 		"a\r\n":               "",
 		"\x00\x01":            "",
 		"a\x00b\x00":          "",
-		"\ufeffa":             "UTF-8 with a byte-order mark",
-		"\xff\xfea\x00\n\x00": "UTF-16",
+		"\ufeffa":             "byte-order mark",
+		"\xff\xfea\x00\n\x00": "byte-order mark",
 	} {
 		r := s.run(value, "put", "k")
 		if r.code != 0 || r.stdout != "OK\n" || !strings.Contains(r.stderr, warning) || warning == "" != (r.stderr == "") {

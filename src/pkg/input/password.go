@@ -2,31 +2,23 @@ package input
 
 import (
 	"fmt"
-	"io"
-	"os"
 	"strings"
 )
 
-// maxPasswordFileBytes guards against a path that names something else, such as a database or a device.
-const maxPasswordFileBytes = 64 << 10
-
-// ReadPassword returns the password in a file, without a byte-order mark and final line breaks. Spaces and quotes are part of it.
-// An empty file is an error.
+// ReadPassword returns the password in a file, without final line breaks. Spaces, quotes and # are part of it. A file
+// that is empty or not text is an error: the API carries only UTF-8, so nobody could log in with its bytes.
 func ReadPassword(path string) (string, error) {
-	f, err := os.Open(path)
+	text, err := Password.ReadText(path)
 	if err != nil {
 		return "", err
 	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxPasswordFileBytes+1))
-	password := strings.TrimRight(strings.TrimPrefix(string(data), "\uFEFF"), "\r\n")
-	switch {
-	case err != nil:
-		return "", err
-	case len(data) > maxPasswordFileBytes:
-		return "", fmt.Errorf("%s is too large for a password file", path)
-	case password == "":
+	password := Secret(string(text))
+	if password == "" {
 		return "", fmt.Errorf("the password file %s is empty", path)
 	}
 	return password, nil
 }
+
+// Secret returns a credential without the line breaks that end a file or a Kubernetes Secret. It may contain anything
+// else.
+func Secret(s string) string { return strings.TrimRight(s, "\r\n") }

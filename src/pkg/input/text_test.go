@@ -1,67 +1,95 @@
 package input_test
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/binary"
+	"io"
 	"strings"
 	"testing"
+	"testing/iotest"
+	"testing/synctest"
 	"unicode/utf16"
+	"unicode/utf8"
 
 	"quoin.dev/pkg/input"
 )
 
-func inUTF16(text string, order binary.AppendByteOrder) []byte {
-	var out []byte
+func inUTF16(text string, order binary.AppendByteOrder) string {
+	var raw []byte
 	for _, unit := range utf16.Encode([]rune(text)) {
-		out = order.AppendUint16(out, unit)
+		raw = order.AppendUint16(raw, unit)
 	}
-	return out
+	return string(raw)
 }
 
-func TestDecode(t *testing.T) {
-	const text = "name: d\u00e9j\u00e0 \U0001f511\r\n"
-	for name, raw := range map[string][]byte{
-		"UTF-8":                   []byte(text),
-		"UTF-8 with a mark":       []byte("\ufeff" + text),
-		"UTF-16LE with a mark":    inUTF16("\ufeff"+text, binary.LittleEndian),
-		"UTF-16BE with a mark":    inUTF16("\ufeff"+text, binary.BigEndian),
-		"UTF-16LE without a mark": inUTF16(text, binary.LittleEndian),
-		"UTF-16BE without a mark": inUTF16(text, binary.BigEndian),
-	} {
-		if got, err := input.Text(raw); err != nil || string(got) != text {
-			t.Errorf("%s: got %q, %v", name, got, err)
-		}
-	}
-	for _, text := range []string{"", "a", "\ufeff"} {
-		if got, err := input.Text([]byte(text)); err != nil || string(got) != strings.TrimPrefix(text, "\ufeff") {
-			t.Errorf("%q: got %q, %v", text, got, err)
-		}
+// saved returns a text in the encodings that are accepted.
+func saved(text string) map[string]string {
+	return map[string]string{
+		"UTF-8":             text,
+		"UTF-8 with a mark": "\ufeff" + text,
+		"UTF-16LE":          inUTF16("\ufeff"+text, binary.LittleEndian),
+		"UTF-16BE":          inUTF16("\ufeff"+text, binary.BigEndian),
 	}
 }
 
-func TestDecodeErrors(t *testing.T) {
+func TestEncodings(t *testing.T) {
+	for _, want := range []string{"", "a", "\n", "\u00e9t\u00e9\r\n\U0001f600\n", strings.Repeat("long \u20ac\n", 2000)} {
+		for name, raw := range saved(want) {
+			if got, err := input.Text([]byte(raw)); err != nil || string(got) != want {
+				t.Errorf("Text of %.10q in %s: got %.10q, %v", want, name, got, err)
+			}
+			stream := input.NewTextReader(bufio.NewReader(iotest.OneByteReader(strings.NewReader(raw))))
+			if got, err := io.ReadAll(stream); err != nil || string(got) != want {
+				t.Errorf("a stream of %.10q in %s: got %.10q, %v", want, name, got, err)
+			}
+			if got := input.HasByteOrderMark([]byte(raw)); got != (name != "UTF-8") {
+				t.Errorf("HasByteOrderMark of %.10q in %s: got %v", want, name, got)
+			}
+		}
+	}
+}
+
+func TestTextNamesTheLineThatIsNotText(t *testing.T) {
 	for raw, want := range map[string]string{
-		"a: b\nc: d\xe9j\xe0 vu\n": "line 2 is not UTF-8 (byte 0xe9); save the text as UTF-8",
-		"\xff\xfea\x00b":           "truncated UTF-16",
+		"a\n\xe9t\xe9":                      "line 2 is not UTF-8; save the text as UTF-8",
+		"\ufeffa\n\xe9":                     "line 2 is not UTF-8",
+		"\xff\xfea\x00b":                    "line 1 is not UTF-8", // truncated
+		"\xff\xfe\x00\xd8a\x00":             "line 1 is not UTF-8", // half a surrogate pair
+		inUTF16("a\n", binary.LittleEndian): "line 1 has a NUL byte, as in UTF-16",
+		"\xff\xfe\x00\x00a\x00\x00\x00":     "line 1 has a NUL byte", // UTF-32
 	} {
 		if got, err := input.Text([]byte(raw)); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: got %q, %v", raw, got, err)
+			t.Errorf("%q: got %q, %v, want %q", raw, got, err, want)
 		}
+	}
+	if _, err := input.Text([]byte("\ufffd")); err != nil {
+		t.Errorf("the replacement character in UTF-8: %v", err)
 	}
 }
 
-// FuzzDecode: what is decoded is UTF-8, and decoding it again changes nothing.
-func FuzzDecode(f *testing.F) {
-	for _, seed := range []string{"", "a\x00b\x00", "\xff\xfe", "\xef\xbb\xbfa", "\xe9"} {
-		f.Add([]byte(seed))
+// A reader that waits for more input deadlocks the bubble.
+func TestShortAnswersDoNotWait(t *testing.T) {
+	for _, answer := range []string{"\n", "y\n", "\u00e9\n"} {
+		synctest.Test(t, func(t *testing.T) {
+			r, w := io.Pipe()
+			go func() { _, _ = io.WriteString(w, answer) }()
+			got, err := bufio.NewReader(input.NewTextReader(bufio.NewReader(r))).ReadString('\n')
+			if err != nil || got != answer {
+				t.Errorf("%q: got %q, %v", answer, got, err)
+			}
+		})
+	}
+}
+
+// FuzzText: what is accepted is UTF-8 without NUL bytes.
+func FuzzText(f *testing.F) {
+	for _, raw := range saved("a: \u00e9\n") {
+		f.Add([]byte(raw))
 	}
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		got, err := input.Text(raw)
-		if err != nil || bytes.ContainsAny(got, "\x00\ufeff") {
-			return
-		}
-		if again, err := input.Text(got); err != nil || !bytes.Equal(again, got) {
-			t.Errorf("%q became %q and then %q, %v", raw, got, again, err)
+		if text, err := input.Text(raw); err == nil && (!utf8.Valid(text) || bytes.Contains(text, []byte{0})) {
+			t.Errorf("%q: got %q", raw, text)
 		}
 	})
 }

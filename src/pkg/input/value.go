@@ -2,7 +2,9 @@ package input
 
 import (
 	"errors"
+	"math/big"
 	"net/netip"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
@@ -11,7 +13,8 @@ import (
 // ErrQuote means that a value begins or ends with an unmatched quotation mark.
 var ErrQuote = errors.New("unmatched quotation mark; write the value without quotes")
 
-// quotes lists the recognized quote pairs. It includes typographic quotes, which editors and web pages substitute for " and '.
+// quotes lists the recognized quote pairs. It includes typographic quotes, which editors and web pages substitute for "
+// and '.
 var quotes = [][2]string{{`"`, `"`}, {`'`, `'`}, {"`", "`"}, {"\u201c", "\u201d"}, {"\u201e", "\u201c"}, {"\u2018", "\u2019"}}
 
 // Trim removes white space, line ends and invisible characters around a text.
@@ -55,9 +58,41 @@ func Bool(s string) (bool, error) {
 	return strconv.ParseBool(s)
 }
 
-// List splits a list at commas and line breaks. Quotes may enclose the whole list, an item, or the part of an item after =.
-// Brackets may enclose the whole list. Leading and trailing commas are ignored. An empty item between two others is kept,
-// because it indicates a missing value. Error: ErrQuote.
+var floatForm = regexp.MustCompile(`^-?[0-9]+(\.[0-9]+)?[eE]\+?[0-9]{1,2}$|^-?[0-9]+\.0$`)
+
+// Integer rewrites 8.589934592e+09, which is Helm's format for large numbers, and 250.0 as integers. It leaves other
+// text unchanged, and also 10.000, since that means ten thousand in some locales.
+func Integer(s string) string {
+	const maxBytes = 64 // converting digits takes quadratic time
+	if len(s) > maxBytes || !floatForm.MatchString(s) {
+		return s
+	}
+	if n, ok := new(big.Rat).SetString(s); ok && n.IsInt() {
+		return n.Num().String()
+	}
+	return s
+}
+
+// comment matches from a # that starts a word or has a space after it: systemd reads NAME="value" # text as value# text.
+var comment = regexp.MustCompile(`(?m)(^|[ \t]+)#.*|#.*[ \t].*`)
+
+// CutComments returns the value of a variable without trailing comments. A shell drops them from a file of variables,
+// but systemd, Docker and Kubernetes keep them in the value. Do not use it on a credential.
+func CutComments(s string) (value string, found bool) {
+	s = Trim(s)
+	value = comment.ReplaceAllString(s, "")
+	return value, value != s
+}
+
+// placeholder needs three letters between percent signs, because a URL escapes a byte with two.
+var placeholder = regexp.MustCompile(`\$[({A-Za-z_]|\{\{|%[A-Za-z_]{3,}%`)
+
+// HasPlaceholder reports whether a value holds a variable that a shell, a template or Windows should have expanded.
+func HasPlaceholder(s string) bool { return placeholder.MatchString(s) }
+
+// List splits a list at commas and line breaks. Quotes may enclose the whole list, an item, or the part of an item
+// after =. Brackets may enclose the whole list. Leading and trailing commas are ignored. An empty item between two
+// others is kept, because it indicates a missing value. Error: ErrQuote.
 func List(s string) ([]string, error) {
 	if whole, err := Value(s); err == nil {
 		s = whole

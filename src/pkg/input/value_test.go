@@ -96,3 +96,41 @@ func FuzzList(f *testing.F) {
 		}
 	})
 }
+
+func TestInteger(t *testing.T) {
+	for in, want := range map[string]string{
+		"8.589934592e+09": "8589934592", "1e3": "1000", "250.0": "250", "10.000": "10.000", "1.25e1": "1.25e1", "0x1e3": "0x1e3",
+	} {
+		if got := input.Integer(in); got != want {
+			t.Errorf("%q: got %q", in, got)
+		}
+	}
+}
+
+func TestCutComments(t *testing.T) {
+	for in, want := range map[string]string{
+		"/a  # main site": "/a",
+		"/a\t#main":       "/a",
+		"/a# main site":   "/a", // systemd's reading of "/a" # main site
+		"/a#main site":    "/a",
+		"# later":         "",
+		"a # 1\nb # 2":    "a\nb",
+		"/nas/#backup":    "/nas/#backup",
+		"/my disk/c#":     "/my disk/c#",
+	} {
+		if got, found := input.CutComments(in + "\r\n"); got != want || found != (in != want) {
+			t.Errorf("%q: got %q, %v", in, got, found)
+		}
+	}
+}
+
+func TestHasPlaceholder(t *testing.T) {
+	for in, want := range map[string]bool{
+		"$HOME/a": true, "/a/${B}": true, "$(POD)": true, "{{ dir }}": true, `%DATA%\a`: true,
+		`\\host\c$\a`: false, "s3://b/%EC%84%9C": false, "100%": false,
+	} {
+		if got := input.HasPlaceholder(in); got != want {
+			t.Errorf("%q: got %v", in, got)
+		}
+	}
+}

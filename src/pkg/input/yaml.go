@@ -7,9 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
-	"slices"
-	"strings"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -25,8 +22,8 @@ const (
 	Mapping
 )
 
-// Node is a node of a document. Scalars keep their source text: the caller decides whether `no`, `0123` or `1e3` is a string,
-// a boolean or a number.
+// Node is a node of a document. Scalars keep their source text: the caller decides whether `no`, `0123` or `1e3` is a
+// string, a boolean or a number.
 type Node struct {
 	Kind   Kind
 	Line   int     // in the document, from 1
@@ -41,8 +38,13 @@ type Field struct {
 	Node
 }
 
-// maxValues limits the number of values in a document after alias expansion.
-const maxValues = 10_000
+// These limits apply after the expansion of aliases.
+const (
+	maxValues = 10_000
+	// maxExpandedBytes limits the size of a document in which each value is written out with all the keys above it. That bounds
+	// nesting too.
+	maxExpandedBytes = 4 << 20
+)
 
 // ParseYAML reads a text that is one document in YAML or JSON. An empty text is Null. Errors name the line.
 func ParseYAML(text []byte) (Node, error) {
@@ -54,14 +56,14 @@ func ParseYAML(text []byte) (Node, error) {
 	return v, err
 }
 
-// ParseYAMLLeniently is ParseYAML, except that the last of duplicate keys wins and that text after the first document is ignored. It passes
-// the error that ParseYAML would return for these to warn.
+// ParseYAMLLeniently is ParseYAML, except that the last of duplicate keys wins and that text after the first document
+// is ignored. It passes the error that ParseYAML would return for these to warn.
 func ParseYAMLLeniently(text []byte, warn func(error)) (Node, error) {
 	r := yamlReader{text: text, line: 1, warn: warn}
 	if json.Valid(text) { // the YAML library rejects some valid JSON: certain escapes, and tabs
 		r.tokens = json.NewDecoder(bytes.NewReader(text))
 		r.tokens.UseNumber()
-		return r.json()
+		return r.json(0)
 	}
 	if rest, ok := bytes.CutPrefix(text, []byte("%YAML 1.2")); ok { // the library supports only 1.1; scalar text is the same in both
 		text = append([]byte("%YAML 1.1"), rest...)
@@ -78,75 +80,14 @@ func ParseYAMLLeniently(text []byte, warn func(error)) (Node, error) {
 	} else if err != nil && !errors.Is(err, io.EOF) {
 		warn(explain(text, err))
 	}
-	return r.yaml(root.Content[0])
-}
-
-// explain adds the line number and a suggested fix to an error of the YAML library, for the most common mistakes.
-func explain(text []byte, err error) error {
-	var syntax *json.SyntaxError
-	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) && errors.As(json.Unmarshal(text, new(any)), &syntax) {
-		return fmt.Errorf("%w (as JSON, line %d: %w)", err, 1+bytes.Count(text[:syntax.Offset], []byte{'\n'}), syntax)
-	}
-	number, above := 0, ""
-	for line := range strings.Lines(string(text)) {
-		number++
-		if line = strings.TrimRight(line, " \r\n"); line == "" || strings.HasPrefix(strings.TrimLeft(line, " "), "#") {
-			continue
-		}
-		if what := diagnoseLine(line, above, text); what != "" {
-			return fmt.Errorf("%w (line %d %s)", err, number, what)
-		}
-		above = line
-	}
-	return err
-}
-
-var (
-	// missingSpace matches a key with no space between the colon and the value.
-	missingSpace = regexp.MustCompile(`^[A-Za-z][A-Za-z_-]*:[^\s/]`)
-	// setting matches a key or list dash, its value, and an optional comment.
-	setting = regexp.MustCompile(`^((?:- +)?(?:"?[\w.-]+"? *: +)?)(.*?)(?: +#.*)?$`)
-)
-
-// diagnoseLine returns what is wrong with a line, as the end of a sentence; "" if it seems to be right. above is the line before.
-func diagnoseLine(line, above string, text []byte) string {
-	content := strings.TrimLeft(line, " ")
-	switch {
-	case strings.HasPrefix(content, "\t"):
-		return "is indented with a tab; use spaces"
-	case strings.Contains(line, "\u00a0"):
-		return "has a non-breaking space; use a regular space"
-	case strings.ContainsFunc(line, func(r rune) bool { return r < ' ' && r != '\t' && r != '\r' }):
-		return "has a control character; remove it"
-	case strings.HasPrefix(content, "```"):
-		return "is a Markdown code fence; remove it"
-	case strings.HasPrefix(content, "//"), strings.HasPrefix(content, "/*"):
-		return "is not a YAML comment; start it with #"
-	case missingSpace.MatchString(content):
-		return "needs a space after the colon"
-	}
-	if parts := setting.FindStringSubmatch(content); parts[1] != "" && !isYAML(content, parts[2], text) {
-		return "needs quotes around its value: " + parts[1] + "'" + strings.ReplaceAll(strings.Trim(parts[2], `"',`), "'", "''") + "'"
-	}
-	parts := setting.FindStringSubmatch(strings.TrimLeft(above, " "))
-	isText := parts[1] != "" && parts[2] != "" && !strings.ContainsAny(parts[2][:1], "|>[{&!\"'")
-	if isText && strings.Contains(content, ":") && len(line)-len(content) > len(above)-len(strings.TrimLeft(above, " ")) {
-		return "is indented further than the setting above it"
-	}
-	return ""
-}
-
-// isYAML reports whether a line with a value could be valid YAML, judging by that line alone.
-func isYAML(line, value string, text []byte) bool {
-	goesOn := strings.HasPrefix(value, "[") && !strings.Contains(value, "]") || strings.HasPrefix(value, "{") && !strings.Contains(value, "}")
-	isAlias := len(value) > 1 && value[0] == '*' && bytes.Contains(text, []byte("&"+value[1:]))
-	return goesOn || isAlias || yaml.Unmarshal([]byte(line), new(yaml.Node)) == nil
+	return r.yaml(root.Content[0], 0)
 }
 
 // yamlReader reads one document.
 type yamlReader struct {
-	values int // how many were read
-	warn   func(error)
+	values        int // how many were read
+	expandedBytes int
+	warn          func(error)
 
 	// Used only for JSON:
 	tokens *json.Decoder
@@ -155,15 +96,29 @@ type yamlReader struct {
 	line   int // line number at that offset
 }
 
+// count charges a value to the limits. pathBytes is the size of the keys above it, plus one for each level.
+func (r *yamlReader) count(line, pathBytes int, text string) error {
+	const advice = "look for deep nesting, or an alias that contains itself"
+	r.values++
+	r.expandedBytes += pathBytes + len(text)
+	switch {
+	case r.values > maxValues:
+		return fmt.Errorf("line %d: the document has more than %d values; %s", line, maxValues, advice)
+	case r.expandedBytes > maxExpandedBytes:
+		return fmt.Errorf("line %d: the document expands to more than %d MiB; %s", line, maxExpandedBytes>>20, advice)
+	}
+	return nil
+}
+
 // yaml converts a node and what is below it.
-func (r *yamlReader) yaml(n *yaml.Node) (v Node, err error) {
-	if r.values++; r.values > maxValues {
-		return v, fmt.Errorf("line %d: the document has more than %d values; look for an alias that contains itself", n.Line, maxValues)
+func (r *yamlReader) yaml(n *yaml.Node, pathBytes int) (v Node, err error) {
+	if err := r.count(n.Line, pathBytes, n.Value); err != nil {
+		return v, err
 	}
 	v.Line = n.Line
 	switch n.Kind {
 	case yaml.AliasNode:
-		return r.yaml(n.Alias)
+		return r.yaml(n.Alias, pathBytes)
 	case yaml.ScalarNode:
 		if n.Tag == "!!null" {
 			return v, nil
@@ -172,104 +127,121 @@ func (r *yamlReader) yaml(n *yaml.Node) (v Node, err error) {
 	case yaml.SequenceNode:
 		v.Kind = Sequence
 		for _, item := range n.Content {
-			item, err := r.yaml(item)
+			item, err := r.yaml(item, pathBytes+1)
 			if err != nil {
 				return v, err
 			}
 			v.Items = append(v.Items, item)
 		}
 	case yaml.MappingNode:
-		return v, r.yamlFields(&v, n)
+		v.Kind = Mapping
+		v.Fields, err = r.yamlFields(n, pathBytes+1)
 	}
-	return v, nil
+	return v, err
 }
 
-func (r *yamlReader) yamlFields(v *Node, n *yaml.Node) error {
-	v.Kind = Mapping
-	var merged []Node
+func (r *yamlReader) yamlFields(n *yaml.Node, pathBytes int) ([]Field, error) {
+	var own, merged []Field
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key := n.Content[i]
-		value, err := r.yaml(n.Content[i+1])
+		value, err := r.yaml(n.Content[i+1], pathBytes+len(key.Value))
 		switch {
 		case err != nil:
-			return err
+			return nil, err
 		case key.Tag == "!!merge":
-			merged = append(merged, value)
-			continue
-		case key.Kind != yaml.ScalarNode:
-			return fmt.Errorf("line %d: a key must be a scalar; quote a value that starts with {", key.Line)
-		}
-		r.add(v, key.Value, key.Line, value)
-	}
-	for _, from := range merged { // merged keys do not override existing ones
-		for _, source := range append(from.Items, from) {
-			for _, field := range source.Fields {
-				if v.index(field.Key) < 0 {
-					v.Fields = append(v.Fields, field)
-				}
+			for _, source := range append(value.Items, value) {
+				merged = append(merged, source.Fields...)
 			}
+		case key.Kind != yaml.ScalarNode:
+			return nil, fmt.Errorf("line %d: a key must be a scalar; quote a value that starts with {", key.Line)
+		default:
+			value.Line = key.Line
+			own = append(own, Field{key.Value, value})
 		}
 	}
-	return nil
+	return r.distinct(own, merged), nil
 }
 
-func (v *Node) index(key string) int {
-	return slices.IndexFunc(v.Fields, func(f Field) bool { return f.Key == key })
-}
-
-// add appends a field to v, and removes an earlier one with the same key.
-func (r *yamlReader) add(v *Node, key string, line int, value Node) {
-	if i := v.index(key); i >= 0 {
-		r.warn(fmt.Errorf("line %d: key %q already set in line %d", line, key, v.Fields[i].Line))
-		v.Fields = slices.Delete(v.Fields, i, i+1)
+// distinct returns each key of a mapping once. The last of its own fields wins, and merged ones override nothing.
+func (r *yamlReader) distinct(own, merged []Field) (fields []Field) {
+	chosen := map[string]*Field{}
+	for i, field := range own {
+		if earlier := chosen[field.Key]; earlier != nil {
+			r.warn(fmt.Errorf("line %d: key %q already set in line %d", field.Line, field.Key, earlier.Line))
+		}
+		chosen[field.Key] = &own[i]
 	}
-	value.Line = line
-	v.Fields = append(v.Fields, Field{key, value})
+	for i, field := range own {
+		if chosen[field.Key] == &own[i] {
+			fields = append(fields, field)
+		}
+	}
+	for i, field := range merged {
+		if chosen[field.Key] == nil {
+			chosen[field.Key] = &merged[i]
+			fields = append(fields, field)
+		}
+	}
+	return fields
+}
+
+// token returns the next token of the JSON text, and advances r.line to it.
+func (r *yamlReader) token() (json.Token, error) {
+	token, err := r.tokens.Token()
+	at := int(r.tokens.InputOffset())
+	r.line += bytes.Count(r.text[r.read:at], []byte{'\n'})
+	r.read = at
+	return token, err
 }
 
 // json converts the next value. The input must be valid JSON.
-func (r *yamlReader) json() (v Node, err error) {
-	token, err := r.tokens.Token()
+func (r *yamlReader) json(pathBytes int) (v Node, err error) {
+	token, err := r.token()
 	if err != nil {
 		return v, err
 	}
-	at := int(r.tokens.InputOffset())
-	r.line += bytes.Count(r.text[r.read:at], []byte{'\n'})
-	r.read, v.Line = at, r.line
-	switch token := token.(type) {
+	v.Line = r.line
+	switch token {
 	case nil:
-		return v, nil
-	case string:
-		v.Text = token
-	case json.Delim:
-		return v, r.jsonContent(&v, token == '{')
+	case json.Delim('['):
+		v.Kind = Sequence
+	case json.Delim('{'):
+		v.Kind = Mapping
 	default:
-		v.Text = strings.TrimSpace(fmt.Sprint(token)) // a json.Number or a bool
+		v.Kind, v.Text = Scalar, fmt.Sprint(token) // a string, a json.Number or a bool
 	}
-	v.Kind = Scalar
-	return v, nil
+	if err := r.count(v.Line, pathBytes, v.Text); err != nil {
+		return v, err
+	}
+	if v.Kind == Sequence || v.Kind == Mapping {
+		err = r.jsonContent(&v, pathBytes+1)
+	}
+	return v, err
 }
 
-func (r *yamlReader) jsonContent(v *Node, isMap bool) error {
-	v.Kind = Sequence
-	if isMap {
-		v.Kind = Mapping
-	}
+func (r *yamlReader) jsonContent(v *Node, pathBytes int) error {
 	for r.tokens.More() {
-		item, err := r.json()
-		if err != nil {
-			return err
-		}
-		if !isMap {
+		if v.Kind == Sequence {
+			item, err := r.json(pathBytes)
+			if err != nil {
+				return err
+			}
 			v.Items = append(v.Items, item)
 			continue
 		}
-		value, err := r.json()
+		token, err := r.token()
 		if err != nil {
 			return err
 		}
-		r.add(v, item.Text, item.Line, value)
+		key, line := token.(string), r.line
+		value, err := r.json(pathBytes + len(key))
+		if err != nil {
+			return err
+		}
+		value.Line = line
+		v.Fields = append(v.Fields, Field{key, value})
 	}
-	_, err := r.tokens.Token() // the closing delimiter
+	v.Fields = r.distinct(v.Fields, nil)
+	_, err := r.token() // the closing delimiter
 	return err
 }

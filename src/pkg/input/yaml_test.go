@@ -56,11 +56,11 @@ func TestReadErrors(t *testing.T) {
 		"a: b\nc: d\na: e":             `line 3: key "a" already set in line 1`,
 		"{\"a\": 1,\n\"a\": 2}":        `line 2: key "a" already set in line 1`,
 		"a: b\n---\nc: d":              "line 3: found a second YAML document",
-		"```yaml\na: b\n```":           "(line 1 is a Markdown code fence; remove it)",
 		"a:\u00a0b\nc: d":              "(line 1 has a non-breaking space; use a regular space)",
 		"{\"a\": 1,\n// b\n\"c\": 1}":  "(as JSON, line 2: invalid character '/'",
+		"`a`\nb: c":                    "(line 1 starts with `, which YAML reserves)",
 		"name:a\nb: c":                 "(line 1 needs a space after the colon)",
-		"a: &r [*r]":                   "look for an alias that contains itself",
+		"a: &r [*r]":                   "an alias that contains itself",
 		"? [a]\n: b":                   "line 1: a key must be a scalar",
 		"a: b\nc: {{ d }}":             "line 2: a key must be a scalar; quote a value that starts with {",
 		"// a\nb: c":                   "(line 1 is not a YAML comment; start it with #)",
@@ -93,4 +93,43 @@ func FuzzRead(f *testing.F) {
 			t.Errorf("%q: a value without a line", text)
 		}
 	})
+}
+
+func TestDocumentLimitsFromBothSides(t *testing.T) {
+	nested := func(n int) string { return strings.Repeat("[", n) + strings.Repeat("]", n) }
+	for name, c := range map[string]struct {
+		document func(n int) string
+		most     int
+		want     string
+	}{
+		"values in YAML":  {func(n int) string { return strings.Repeat("- a\n", n) }, 9999, "more than 10000 values"},
+		"values in JSON":  {func(n int) string { return "[" + strings.Repeat("1,", n-1) + "1]" }, 9999, "more than 10000 values"},
+		"nesting in YAML": {func(n int) string { return "# YAML\n" + nested(n) }, 2896, "deep nesting"},
+		"nesting in JSON": {nested, 2896, "deep nesting"},
+		"aliases of a long text": {
+			func(n int) string { return "- &a " + strings.Repeat("x", 100_000) + "\n" + strings.Repeat("- *a\n", n) },
+			40, "more than 4 MiB",
+		},
+		"values below a long key": {
+			func(n int) string {
+				return `{"` + strings.Repeat("x", 100_000) + `": [` + strings.Repeat("1,", n-1) + "1]}"
+			},
+			40, "more than 4 MiB",
+		},
+	} {
+		if _, err := input.ParseYAML([]byte(c.document(c.most))); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+		if _, err := input.ParseYAML([]byte(c.document(c.most + 1))); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s, one more: got %v, want %q", name, err, c.want)
+		}
+	}
+}
+
+func TestLastOfDuplicateKeysWins(t *testing.T) {
+	warnings := 0
+	got, err := input.ParseYAMLLeniently([]byte("a: 1\n<<: [{a: 2, c: 3}, {c: 4}]\nb: 5\na: 6"), func(error) { warnings++ })
+	if want := "{b@3:<5> a@4:<6> c@2:<3>}"; err != nil || plain(got) != want || warnings != 1 {
+		t.Errorf("got %s, %v and %d warnings, want %s", plain(got), err, warnings, want)
+	}
 }

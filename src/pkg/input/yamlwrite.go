@@ -10,8 +10,8 @@ import (
 
 const indentSpaces = 2
 
-// WriteYAML converts each line of text, a JSON document, to YAML and precedes it with the separator `---`. Numbers keep all their
-// digits. It holds one document in memory at a time.
+// WriteYAML converts each line of text, a JSON document, to YAML and precedes it with the separator `---`. Numbers keep
+// all their digits. It holds one document in memory at a time.
 func WriteYAML(w io.Writer, text []byte) error {
 	for line := range bytes.Lines(text) {
 		if err := writeDocument(w, line); err != nil {
@@ -44,8 +44,8 @@ func writeDocument(w io.Writer, document []byte) error {
 // mergeKey is YAML's merge key, which parsers interpret unless it is quoted.
 const mergeKey = "<<"
 
-// restyle switches non-empty collections to block style. It unquotes strings that every parser still reads as strings. The
-// encoder decides that, since it knows words like `no` and `on`, which some parsers read as booleans.
+// restyle switches non-empty collections to block style. It unquotes strings that every parser still reads as strings.
+// The encoder decides that, since it knows words like `no` and `on`, which some parsers read as booleans.
 func restyle(n *yaml.Node) error {
 	for _, child := range n.Content {
 		if err := restyle(child); err != nil {

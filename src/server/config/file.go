@@ -52,24 +52,18 @@ func parseDocument(path string, raw []byte) (*Config, error) {
 
 // readDocument returns a map, or Null for a file without settings.
 func (c *Config) readDocument(raw []byte) (input.Node, error) {
-	document := input.Node{}
 	text, err := input.Text(raw)
-	if err == nil {
-		document, err = input.ParseYAMLLeniently(text, func(err error) {
-			c.tolerate(fmt.Errorf("%s: %w", c.ConfigFile, err), "the last value in the first document is used")
-		})
-		if err != nil {
-			err = fmt.Errorf("error converting YAML to JSON: %w", err) // etcd's message
-		}
+	if err != nil {
+		return input.Node{}, fmt.Errorf("expected a YAML or JSON file, but %w", err)
 	}
-	format := input.Detect(raw[:min(len(raw), input.HeadBytes)])
+	document, err := input.ParseYAMLLeniently(text, func(err error) {
+		c.tolerate(fmt.Errorf("%s: %w", c.ConfigFile, err), "the last value in the first document is used")
+	})
 	switch {
-	case err == nil && (document.Kind == input.Mapping || document.Kind == input.Null):
-		return document, nil
-	case format.Known() && !format.IsText():
-		return document, fmt.Errorf("expected a YAML or JSON file, but it is %s", format)
 	case err != nil:
-		return document, err
+		return document, fmt.Errorf("error converting YAML to JSON: %w", err) // etcd's message
+	case document.Kind == input.Mapping || document.Kind == input.Null:
+		return document, nil
 	case document.Kind == input.Scalar && strings.Contains(document.Text, "ETCD_"):
 		return document, fmt.Errorf(`line %d: expected "name: value"; set ETCD_* variables in the environment, not in --config-file`, document.Line)
 	}

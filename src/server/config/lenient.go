@@ -3,7 +3,6 @@ package config
 import (
 	"flag"
 	"fmt"
-	"math/big"
 	"regexp"
 	"slices"
 	"strconv"
@@ -92,16 +91,16 @@ func (v lenientValue) read(s string) (string, error) {
 		return "", fmt.Errorf("missing value: the next argument is a flag; use --%s=VALUE", v.name)
 	}
 	if slices.Contains(verbatim, v.name) {
-		text := strings.TrimRight(s, "\r\n")
+		text := input.Secret(s)
 		if plain, err := input.Value(text); err != nil || plain != text {
 			v.settings.warn("quotes or spaces around a credential are treated as part of it", "setting", v.name)
 		}
 		return text, nil
 	}
-	if strings.Contains(s, " #") {
+	if _, found := input.CutComments(s); found { // etcd starts with it
 		v.settings.warn("inline comment is treated as part of the value; move it to its own line", "setting", v.name, "given", s)
 	}
-	if placeholder.MatchString(s) {
+	if input.HasPlaceholder(s) {
 		v.settings.warn("value contains an unexpanded variable or template", "setting", v.name, "given", s)
 	}
 	if v.isList() {
@@ -130,9 +129,6 @@ func (v lenientValue) read(s string) (string, error) {
 	}
 	return text, nil
 }
-
-// placeholder matches unexpanded shell, template and Windows variables.
-var placeholder = regexp.MustCompile(`\$[({A-Za-z_]|\{\{|%[A-Za-z_]+%`)
 
 // readList normalizes a list so that only commas separate its items.
 func (v lenientValue) readList(s string) (string, error) {
@@ -188,21 +184,14 @@ func (v lenientValue) isInteger() bool {
 	return v.name == "auto-compaction-retention" // may also be a duration, which never looks like an integer
 }
 
-var (
-	floatForm = regexp.MustCompile(`^-?[0-9]+(\.[0-9]+)?[eE]\+?[0-9]{1,2}$|^-?[0-9]+\.0$`)
-	octalForm = regexp.MustCompile(`^0[0-7]+$`)
-)
+var octalForm = regexp.MustCompile(`^0[0-7]+$`)
 
-// normalizeInteger converts 8.589934592e+09 (Helm's format for large numbers) and 250.0 to integers. It leaves 10.000 unchanged,
-// since that means ten thousand in some locales. It warns about 0100, which Go and YAML read as 64.
+// normalizeInteger is input.Integer with a warning about 0100, which Go and YAML read as 64.
 func (v lenientValue) normalizeInteger(text string) string {
 	if octalForm.MatchString(text) {
 		v.settings.warn("number with a leading 0 is parsed as octal", "setting", v.name, "given", text)
 	}
-	if n, ok := new(big.Rat).SetString(text); ok && floatForm.MatchString(text) && n.IsInt() {
-		return n.Num().String()
-	}
-	return text
+	return input.Integer(text)
 }
 
 func (v lenientValue) isList() bool {

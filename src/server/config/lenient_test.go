@@ -331,14 +331,13 @@ func TestFilesThatSetNothing(t *testing.T) {
 
 func TestFilesThatAreNone(t *testing.T) {
 	for text, want := range map[string]string{
-		"\x1f\x8b\x08\x00":                   "it is compressed with gzip",
-		"age-encryption.org/v1\n-> X25519 a": "it is encrypted with age",
-		"<!DOCTYPE html>\n<html>":            "it is a web page",
-		"name: \xe9t\xe9":                    "line 1 is not UTF-8",
-		"ETCD_NAME=a\nETCD_DATA_DIR=/x":      "set ETCD_* variables in the environment",
-		"client-transport-security: x.pem":   "is a section",
-		"name: a\nlog-outputs: {a: b}":       "line 2: invalid value for \"log-outputs\": unexpected nested keys; expected a single value",
-		"name: a\ncors:\n- a: b":             "expected a list of strings in line 3",
+		"\x1f\x8b\x08\x00":                 "expected a YAML or JSON file, but line 1 has a NUL byte",
+		"<!DOCTYPE html>\n<html>":          `expected "name: value"`,
+		"name: \xe9t\xe9":                  "line 1 is not UTF-8",
+		"ETCD_NAME=a\nETCD_DATA_DIR=/x":    "set ETCD_* variables in the environment",
+		"client-transport-security: x.pem": "is a section",
+		"name: a\nlog-outputs: {a: b}":     "line 2: invalid value for \"log-outputs\": unexpected nested keys; expected a single value",
+		"name: a\ncors:\n- a: b":           "expected a list of strings in line 3",
 		"enable-log-rotation: true\nlog-outputs: /l\nlog-rotation-config-json: '{maxsize: 1}'": `expected JSON in quotes: '{"maxsize": 100}'`,
 		`log-rotation-config-json: {"maxsize": 1}`:                                             `expected JSON in quotes: '{"maxsize": 100}'`,
 		"name: [a, b]": "expected a single value, not a list",

@@ -50,7 +50,9 @@ type Sources struct {
 // returns validated settings. The error is flag.ErrHelp, ErrVersion, *UsageError, *ConflictError or a validation error. Explain
 // turns each into output and an exit code.
 func Parse(args []string, env func(string) (string, bool)) (*Config, error) {
-	return ParseFrom(args, Sources{Env: env, Environ: os.Environ, ReadFile: os.ReadFile, DefaultHost: DefaultHost, Arch: runtime.GOARCH})
+	return ParseFrom(args, Sources{
+		Env: env, Environ: os.Environ, ReadFile: input.Settings.ReadFile, DefaultHost: DefaultHost, Arch: runtime.GOARCH,
+	})
 }
 
 // ParseFrom is Parse with every source given.

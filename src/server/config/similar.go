@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"quoin.dev/pkg/input"
 )
 
 // setting is a flag, with a value if that is known.
@@ -31,31 +33,20 @@ func similar(fs *flag.FlagSet, name string) (s setting, found bool) {
 			}
 		}
 	}
+	var flat []string
+	flags := map[string]string{} // by flat name
 	fs.VisitAll(func(f *flag.Flag) {
-		if found || slices.Contains(retiredFlags, f.Name) || slices.Contains(notInFiles, f.Name) {
-			return
-		}
-		flat := strings.ReplaceAll(f.Name, "-", "")
-		if flat == name || len(name) > 4 && nearlyEqual(flat, name) {
-			s, found = setting{name: f.Name}, true
+		if !slices.Contains(retiredFlags, f.Name) && !slices.Contains(notInFiles, f.Name) {
+			flat = append(flat, strings.ReplaceAll(f.Name, "-", ""))
+			flags[flat[len(flat)-1]] = f.Name
 		}
 	})
-	return s, found
-}
-
-// nearlyEqual reports whether the edit distance between a and b is at most 1.
-func nearlyEqual(a, b string) bool {
-	if len(a) > len(b) {
-		a, b = b, a
+	maxEdits := 0
+	if len(name) > 4 {
+		maxEdits = 1
 	}
-	i := 0
-	for i < len(a) && a[i] == b[i] {
-		i++
-	}
-	if len(a) == len(b) {
-		return i == len(a) || a[i+1:] == b[i+1:]
-	}
-	return a[i:] == b[i+1:]
+	nearest, found := input.Nearest(name, flat, maxEdits)
+	return setting{name: flags[nearest]}, found
 }
 
 // UnknownVariables returns a warning for each ETCD_* variable of an environment ("KEY=value" texts) that no flag reads.

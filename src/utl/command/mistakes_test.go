@@ -21,7 +21,7 @@ func TestFilesThatAreNoStore(t *testing.T) {
 	must(t, z.Close())
 	const log = "node1.etcd/member/wal/0000000000000000-0000000000000000.wal"
 	for name, data := range map[string][]byte{
-		"gzip": zipped.Bytes(), "age": []byte("age-encryption.org/v1\n"), "page": []byte("<!DOCTYPE html>"), "empty": {}, "text": []byte("hello\n"),
+		"gzip": zipped.Bytes(), "age": []byte("age-encryption.org/v1\n\x91\x03"), "page": []byte("<!DOCTYPE html>"), "empty": {}, "text": []byte("hello\n"),
 		"noise": bytes.Repeat([]byte{0x91, 0x03, 0xe2}, 20000), "cut": snapshot[:20000], "cut-elsewhere": snapshot[:8192*3],
 	} {
 		must(t, os.WriteFile(name, data, 0o600))
@@ -30,9 +30,9 @@ func TestFilesThatAreNoStore(t *testing.T) {
 	must(t, os.MkdirAll("emptied/member/snap", 0o700))
 	must(t, os.WriteFile("emptied/member/snap/db", nil, 0o600))
 	for name, want := range map[string]string{
-		"gzip":          "gzip is compressed with gzip: decompress it first (gzip -dc FILE > NEWFILE)",
-		"age":           "age is encrypted with age: decrypt it first",
-		"page":          "page is a web page: the download probably returned an error or login page",
+		"gzip":          "gzip has an unknown format; if it is encrypted or compressed, decrypt or decompress it",
+		"age":           "age has an unknown format; if it is encrypted or compressed",
+		"page":          "page is a text file; specify a snapshot",
 		"empty":         "empty is empty: ",
 		"text":          "text is a text file; specify a snapshot",
 		"noise":         "noise has an unknown format; if it is encrypted or compressed, decrypt or decompress it",
