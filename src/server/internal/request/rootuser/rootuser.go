@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
@@ -32,6 +33,10 @@ const (
 
 // Read returns the password in a file.
 func Read(path string) (string, error) {
+	// The check at startup would consume a pipe's content, and leave nothing to apply.
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return "", fmt.Errorf("%s is not a regular file; save the password in one, since it is read repeatedly", path)
+	}
 	password, err := input.ReadPassword(path)
 	if len(password) > maxPasswordBytes {
 		return "", fmt.Errorf("the password in %s is longer than %d bytes", path, maxPasswordBytes)

@@ -278,3 +278,21 @@ func TestRootWithoutAPasswordIsReportedOnceAuthenticationIsEnabled(t *testing.T)
 		w.Expect(m.lines.All()[0].ContextMap()["error"]).To(HavePrefix("root was created without a password, and cannot get one"))
 	})
 }
+
+func TestReadRefusesWhatCannotBeReadAgain(t *testing.T) {
+	NewWithT(t).Expect(Read(os.DevNull)).Error().To(MatchError(ContainSubstring("is not a regular file")))
+}
+
+func TestFileInAnotherEncodingDoesNotLockRootOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, m := NewWithT(t), newMember(t)
+		m.write("p\xe4ss")
+		w.Expect(m.start()).To(BeEmpty())
+		w.Expect(os.WriteFile(m.Path, []byte("\xff\xfep\x00\xe4\x00\r\x00\n\x00"), 0o600)).To(Succeed()) // UTF-16
+		w.Expect(m.after(interval)).To(ContainElement(enabled))
+		w.Expect(m.login("p\u00e4")).To(Succeed())
+		m.write("p\xe4ss")
+		w.Expect(m.after(time.Minute)).To(Equal([]string{failed}))
+		w.Expect(m.login("p\u00e4")).To(Succeed())
+	})
+}
