@@ -63,7 +63,7 @@ func (a *app) clientConfig(f *clusterFlags) (client.Config, error) {
 		}
 		return cfg, nil
 	}
-	cfg.Username, cfg.Password = f.user, strings.TrimRight(cmp.Or(a.Getenv(envPrefix+"PASSWORD"), a.Getenv("ETCDCTL_PASSWORD")), "\r\n")
+	cfg.Username, cfg.Password = f.user, input.Secret(cmp.Or(a.Getenv(envPrefix+"PASSWORD"), a.Getenv("ETCDCTL_PASSWORD")))
 	if cfg.Password == "" && !f.set.Changed("user") {
 		cfg.Username, cfg.Password, _ = strings.Cut(f.user, ":")
 	}

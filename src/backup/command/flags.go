@@ -2,6 +2,7 @@ package command
 
 import (
 	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -95,7 +96,7 @@ func (a *app) loadEnv(fs *pflag.FlagSet) (err error) {
 	fs.VisitAll(func(f *pflag.Flag) {
 		for _, name := range f.Annotations[envAnnotation] {
 			if text := a.Getenv(name); text != "" && !f.Changed {
-				if setErr := f.Value.Set(text); setErr != nil {
+				if setErr := setFromVariable(f, text); setErr != nil {
 					err = usagef("%s: %w", name, setErr)
 				}
 				return
@@ -103,4 +104,19 @@ func (a *app) loadEnv(fs *pflag.FlagSet) (err error) {
 		}
 	})
 	return err
+}
+
+// setFromVariable refuses a value that systemd and a shell read differently from the same file. The service would store
+// backups where a restore does not look. Reading the value as a shell does would abandon the backups in a directory
+// that really has such a name.
+func setFromVariable(f *pflag.Flag, text string) error {
+	_, hasComment := input.CutComments(text)
+	switch {
+	case f.Name == "user": // it may include a password
+	case hasComment:
+		return fmt.Errorf("the value ends in a comment; move the comment to its own line, or use --%s to keep the #", f.Name)
+	case input.HasPlaceholder(text) || strings.HasPrefix(text, "~/"):
+		return fmt.Errorf("the value has an unexpanded variable or ~; write it out, or use --%s to keep it", f.Name)
+	}
+	return f.Value.Set(text)
 }

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"os"
@@ -121,4 +122,16 @@ func TestFormat1Restores(t *testing.T) {
 	s.expect(0, "revision 2 ", "fetch", s.fresh())
 	s.env["QUOIN_BACKUP_TIMELINE"] = "cdf818194e3a8c32-2"
 	s.expect(1, "cdf818194e3a8c32-2", "fetch", s.fresh())
+}
+
+func TestManifestLimit(t *testing.T) {
+	s := newSite(t)
+	s.expect(0, "", "once", "--verify=false")
+	name := s.files("full_*")[0]
+	manifest := must(os.ReadFile(name))
+	manifest = append(manifest, bytes.Repeat([]byte{' '}, 1<<20-len(manifest))...)
+	must(0, os.WriteFile(name, manifest, 0o600))
+	s.expect(0, "", "fetch", s.fresh())
+	must(0, os.WriteFile(name, append(manifest, ' '), 0o600))
+	s.expect(1, "larger than 1 MiB", "fetch", s.fresh())
 }

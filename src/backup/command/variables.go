@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"go.uber.org/zap"
+
+	"quoin.dev/pkg/input"
 )
 
 var (
@@ -37,8 +39,7 @@ func (a *app) reportUnknownVariables(root *cobra.Command) {
 			continue
 		}
 		v, hint := unknownVariable{name: name}, zap.Skip()
-		best := slices.MinFunc(known, func(a, b string) int { return editDistance(normal, a) - editDistance(normal, b) })
-		if editDistance(normal, best) <= max(2, (len(normal)-len(envPrefix))/3) {
+		if best, found := input.Nearest(normal, known, max(2, (len(normal)-len(envPrefix))/3)); found {
 			v.similar, hint = best, zap.String("did-you-mean", best)
 		}
 		a.log.Warn("ignored an unknown variable", zap.String("name", name), hint)
@@ -60,23 +61,4 @@ func (a *app) checkEncryptionVariables() error {
 		return usagef("%s is not a known variable, so backups would not be encrypted; %s", v.name, advice)
 	}
 	return nil
-}
-
-// editDistance returns the Levenshtein distance.
-func editDistance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			if a[i] != b[j] {
-				diagonal++
-			}
-			diagonal, row[j+1] = row[j+1], min(diagonal, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
 }

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -35,4 +37,26 @@ func TestUnknownVariablesAreReported(t *testing.T) {
 			}
 		})
 	}
+}
+
+// systemd passes these on as they are, while the shell of a restore would read another destination from the same file.
+func TestVariablesThatAShellReadsDifferently(t *testing.T) {
+	for name, cause := range map[string]string{
+		"prod  # main site": "ends in a comment",
+		"prod# main site":   "ends in a comment",
+		"${HOSTNAME}":       "unexpanded variable",
+	} {
+		s := newSite(t)
+		to := filepath.Join(s.dir, name)
+		s.env["QUOIN_BACKUP_TO"] = to
+		s.expect(2, cause, "once", "--verify=false")
+		if stored := must(os.ReadDir(s.dir)); len(stored) > 0 {
+			t.Errorf("%s: stored %v", name, stored)
+		}
+		s.expect(0, "", "once", "--verify=false", "--to", to)
+		s.expect(0, "", "fetch", s.fresh(), "--from", to)
+	}
+	s := newSite(t)
+	s.env["QUOIN_BACKUP_TO"] = filepath.Join(s.dir, "#backups")
+	s.expect(0, "", "once", "--verify=false")
 }

@@ -20,6 +20,7 @@ import (
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/backup/internal/keyring"
 	"quoin.dev/backup/internal/objstore"
+	"quoin.dev/pkg/input"
 )
 
 // An Archive is safe for concurrent use.
@@ -59,10 +60,11 @@ const (
 	// format is raised by changes that older programs must not ignore.
 	format = 1
 
-	maxManifestBytes = 1 << 20
 	// parallelRequests bounds the concurrent requests for small objects.
 	parallelRequests = 16
 )
+
+var manifestLimit = input.Limit{What: "a manifest", Bytes: 1 << 20}
 
 // document is the JSON of a manifest. One of its parts is set.
 type document struct {
@@ -92,7 +94,10 @@ func (a *Archive) read(ctx context.Context, name manifestName) (*document, error
 		return nil, err
 	}
 	defer r.Close()
-	text, err := io.ReadAll(io.LimitReader(r, maxManifestBytes))
+	text, err := manifestLimit.ReadAll(r)
+	if input.IsTooLarge(err) {
+		return nil, &DamageError{what, err}
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -143,8 +143,16 @@ func readPayload(in *bufio.Reader) ([]byte, error) {
 	if n == 0 || n > math.MaxInt32 { // the limit of a gRPC message
 		return nil, fmt.Errorf("invalid length %d", n)
 	}
-	payload := make([]byte, n)
-	_, err = io.ReadFull(in, payload)
+	if n <= windowBytes {
+		payload := make([]byte, n)
+		_, err = io.ReadFull(in, payload)
+		return payload, err
+	}
+	// A wrong length must not allocate more than the increment holds.
+	payload, err := io.ReadAll(io.LimitReader(in, int64(n)))
+	if err == nil && uint64(len(payload)) < n {
+		err = io.ErrUnexpectedEOF
+	}
 	return payload, err
 }
 

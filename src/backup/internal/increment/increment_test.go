@@ -1,8 +1,13 @@
 package increment
 
 import (
+	"bufio"
 	"bytes"
+	"encoding/binary"
+	"errors"
 	"fmt"
+	"io"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -48,5 +53,22 @@ func TestReadRejectsEveryTruncation(t *testing.T) {
 		if Read(bytes.NewReader(data[:n]), 5, 6, Visitor{}) == nil {
 			t.Errorf("%d of %d bytes passed", n, len(data))
 		}
+	}
+}
+
+func TestMemoryFollowsTheDataAndNotItsLength(t *testing.T) {
+	const largeBytes = 3 << 20
+	record := func(length uint64) *bufio.Reader {
+		return bufio.NewReader(bytes.NewReader(append(binary.AppendUvarint(nil, length), make([]byte, largeBytes)...)))
+	}
+	if payload, err := readPayload(record(largeBytes)); err != nil || len(payload) != largeBytes {
+		t.Errorf("got %d bytes, %v", len(payload), err)
+	}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, err := readPayload(record(1 << 30))
+	runtime.ReadMemStats(&after)
+	if allocated := after.TotalAlloc - before.TotalAlloc; !errors.Is(err, io.ErrUnexpectedEOF) || allocated > 10*largeBytes {
+		t.Errorf("allocated %d bytes, %v", allocated, err)
 	}
 }

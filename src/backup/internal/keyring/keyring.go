@@ -84,12 +84,9 @@ func readIdentities(name string) ([]age.Identity, error) {
 	if strings.Contains(name, "AGE-SECRET-KEY-") {
 		return nil, errors.New("specify a file name, not the key itself")
 	}
-	text, err := os.ReadFile(name)
+	text, err := input.Settings.ReadText(name)
 	if err != nil {
 		return nil, err
-	}
-	if text, err = input.Text(text); err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	var trimmed []byte
 	for line := range bytes.Lines(text) {

@@ -16,6 +16,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"quoin.dev/pkg/input"
 )
 
 func connectS3(_ context.Context, bucket string, query url.Values) (backend, error) {
@@ -30,12 +32,12 @@ func connectS3(_ context.Context, bucket string, query url.Values) (backend, err
 	}
 	transport := newTransport()
 	if file := os.Getenv("AWS_CA_BUNDLE"); file != "" {
-		pem, err := os.ReadFile(file)
+		pem, err := input.PEM.ReadFile(file)
 		if err != nil {
 			return nil, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
-		if !transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
+		if !transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(input.Decode(pem)) {
 			return nil, fmt.Errorf("AWS_CA_BUNDLE: %s holds no PEM certificate", file)
 		}
 	}
