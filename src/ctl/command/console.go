@@ -96,7 +96,7 @@ func (a *app) enterPressed(ctx context.Context) <-chan struct{} {
 	ignoreBackgroundReads()
 	pressed := make(chan struct{})
 	go func() {
-		for lines := bufio.NewScanner(a.stdin); lines.Scan(); {
+		for lines := bufio.NewScanner(a.text); lines.Scan(); {
 			select {
 			case pressed <- struct{}{}:
 			case <-ctx.Done():

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"quoin.dev/ctl/internal/cmdline"
+	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/plain"
 )
 
@@ -78,7 +79,7 @@ func (a *app) loadEnv(cmd *cobra.Command) error {
 // trimEnvValue strips the spaces, quotes and newlines that environment files, manifests and secrets leave around a value. A
 // password keeps its spaces and quotes, since they may be part of it.
 func (a *app) trimEnvValue(log *zap.Logger, name, value string) string {
-	line := strings.TrimRight(value, "\r\n")
+	line := input.Secret(value)
 	switch {
 	case strings.Contains(name, "PASSWORD"):
 		if inQuotes(line) {
@@ -90,6 +91,12 @@ func (a *app) trimEnvValue(log *zap.Logger, name, value string) string {
 		return line[1 : len(line)-1]
 	case strings.Contains(name, "USER"):
 		return line
+	}
+	if before, found := input.CutComments(value); found && name == cmdline.Variable("endpoints") {
+		value = before // its words would become endpoints
+	} else if found { // etcdctl keeps it too
+		log.Warn("inline comment is treated as part of the value; move it to its own line",
+			zap.String("environment-variable", name))
 	}
 	return unquoted(value)
 }

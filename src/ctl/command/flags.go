@@ -128,6 +128,8 @@ func (v lenientValue) Set(text string) error {
 		if on, err := input.Bool(text); err == nil {
 			text = strconv.FormatBool(on)
 		}
+	case "int", "int64", "uint", "uint64":
+		text = input.Integer(text)
 	case "duration":
 		if _, err := strconv.Atoi(text); err == nil && text != "0" {
 			return fmt.Errorf("the duration needs a unit, such as %ss", text)

@@ -1,20 +1,18 @@
 package command
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"strings"
-	"unicode/utf8"
 
 	"golang.org/x/term"
 
+	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/plain"
 )
-
-// maxPasswordBytes bounds a password that is read from a pipe.
-const maxPasswordBytes = 64 << 10
 
 // askPassword prompts for a password and reads it without echo. If stdin is not a terminal, it reads one line.
 func (a *app) askPassword(prompt string) (string, error) {
@@ -54,26 +52,14 @@ func (a *app) readHidden(fd int) (string, error) {
 	}
 }
 
-// errNotUTF8 is returned for a password in another encoding, such as Windows-1252.
-var errNotUTF8 = errors.New("the password is not UTF-8; save the password file as UTF-8")
-
-// readPassword reads one line and trims surrounding spaces and the \r of a Windows line ending. It reads byte by byte to leave
-// the remaining input for the command, which may also read stdin.
-func readPassword(r io.Reader) (string, error) {
-	var line []byte
-	one := make([]byte, 1)
-	for len(line) < maxPasswordBytes {
-		n, err := r.Read(one)
-		switch {
-		case n == 1 && one[0] != '\n':
-			line = append(line, one[0])
-		case (n == 1 || errors.Is(err, io.EOF)) && !utf8.Valid(line):
-			return "", errNotUTF8
-		case n == 1, errors.Is(err, io.EOF):
-			return strings.TrimSpace(string(line)), nil
-		case err != nil:
-			return "", fmt.Errorf("failed to read the password: %w", err)
-		}
+// readPassword reads one line and trims surrounding spaces and the \r of a Windows line ending.
+func readPassword(in *bufio.Reader) (string, error) {
+	line, err := input.Password.ReadLine(in)
+	if err == nil || errors.Is(err, io.EOF) {
+		_, err = input.Text([]byte(line))
 	}
-	return "", fmt.Errorf("the password is longer than %d bytes", maxPasswordBytes)
+	if err != nil {
+		return "", fmt.Errorf("failed to read the password: %w", err)
+	}
+	return strings.TrimSpace(line), nil
 }

@@ -104,7 +104,7 @@ func (a *app) putCommand() *cobra.Command {
 			"put -- -key -value"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			op, err := f.op(args, a.stdin, a.Stderr)
+			op, err := f.op(args, a.stdinLimit().Reader(a.Stdin), a.Stderr)
 			if err != nil {
 				return err
 			}

@@ -19,12 +19,8 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/pkg/errwriter"
-	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/plain"
 )
-
-// inputBufferBytes is the buffer size for stdin.
-const inputBufferBytes = 64 << 10
 
 // Process holds the arguments, environment and I/O of a run, so that tests can substitute them.
 type Process struct {
@@ -60,10 +56,8 @@ type app struct {
 	ctx        context.Context
 	lastConfig client.Config // the most recent client config; explain uses it to diagnose errors
 
-	// stdin buffers Process.Stdin, and text decodes stdin to UTF-8. Lines and passwords are read from text. Values are binary
-	// data and are read unchanged from stdin.
-	stdin *bufio.Reader
-	text  io.Reader
+	// text decodes Stdin to UTF-8, for lines and passwords. Values are binary data and are read unchanged from Stdin.
+	text *bufio.Reader
 
 	// rawStdout is the process's original stdout, which child processes inherit. The embedded Stdout wraps it.
 	rawStdout io.Writer
@@ -81,8 +75,7 @@ func Run(ctx context.Context, p Process) int {
 	}
 	p.CheckDuration = cmp.Or(p.CheckDuration, perfDuration)
 	out := &errwriter.Writer{To: p.Stdout}
-	in := bufio.NewReaderSize(p.Stdin, inputBufferBytes)
-	a := &app{Process: p, ctx: ctx, stdin: in, text: input.NewTextReader(in), rawStdout: p.Stdout}
+	a := &app{Process: p, ctx: ctx, text: newTextReader(p.Stdin), rawStdout: p.Stdout}
 	a.Stdout = out
 	if cmd, err := a.checkSubcommand((&app{Process: p}).rootCommand(), p.Args); err != nil {
 		if err = a.runMoved(cmd, err); err == nil {

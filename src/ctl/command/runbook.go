@@ -1,7 +1,6 @@
 package command
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"io"
@@ -102,7 +101,7 @@ func (a *app) confirm(ctx context.Context) (bool, error) {
 	plain.Fprintf(a.Stderr, "Proceed? [y/N] ")
 	typed := make(chan string, 1)
 	go func() {
-		line, _ := bufio.NewReader(a.stdin).ReadString('\n') // the end of the input means no
+		line, _ := a.stdinLimit().ReadLine(a.text) // the end of the input means no
 		typed <- strings.ToLower(strings.TrimSpace(line))
 	}()
 	select {

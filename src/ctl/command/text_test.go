@@ -70,8 +70,10 @@ func TestWatchLinesInTextOfEditors(t *testing.T) {
 
 func TestPasswordInAnotherEncoding(t *testing.T) {
 	s := startServer(t)
-	if r := s.run("p\xe4ss\n", "user", "add", "u", "--interactive=false"); r.code == 0 || !strings.Contains(r.stderr, "not UTF-8") {
-		t.Errorf("%+v", r)
+	for stdin, want := range map[string]string{"p\xe4ss\n": "not UTF-8", "p\x00w\x00\n\x00": "NUL byte"} {
+		if r := s.run(stdin, "user", "add", "u", "--interactive=false"); r.code == 0 || !strings.Contains(r.stderr, want) {
+			t.Errorf("%q: %+v", stdin, r)
+		}
 	}
 	checkAsked(t, s)
 }
@@ -118,5 +120,33 @@ func TestValuesStayAsTheyAre(t *testing.T) {
 			t.Errorf("%q: %+v", value, r)
 		}
 		checkAsked(t, s, &pb.PutRequest{Key: []byte("k"), Value: []byte(value)})
+	}
+}
+
+func TestLinesInAnotherEncoding(t *testing.T) {
+	s := startServer(t)
+	for stdin, args := range map[string]string{
+		"\n\x00g\x00e\x00t\x00 \x00k\x00\n\x00\n\x00": "txn", // UTF-16 without a byte-order mark
+		"w\x00a\x00t\x00c\x00h\x00 \x00k\x00\n\x00":   "watch -i",
+		"\nput k \"caf\xe9\"\n\n":                     "txn", // Windows-1252
+	} {
+		if r := s.run(stdin, strings.Fields(args)...); r.code != 3 || !strings.Contains(r.stderr, " as UTF-8") {
+			t.Errorf("%q: %+v", stdin, r)
+		}
+	}
+	checkAsked(t, s)
+}
+
+func TestCommentsInVariables(t *testing.T) {
+	s, commentedOut := startServer(t), startServer(t)
+	env := []string{"ETCDCTL_ENDPOINTS=" + s.address + " # was " + commentedOut.address, "ETCDCTL_USER=u:a # b"}
+	if r := runWith(env, "", "get", "k"); r.code != 0 || r.stderr != "" {
+		t.Errorf("%+v", r)
+	}
+	checkAsked(t, s, &pb.AuthenticateRequest{Name: "u", Password: "a # b"}, &pb.RangeRequest{Key: []byte("k")})
+	checkAsked(t, commentedOut)
+	r := runWith([]string{"ETCDCTL_CACERT=ca.pem # ours"}, "", "get", "k", "--endpoints", s.address)
+	if r.code == 0 || !strings.Contains(r.stderr, "inline comment is treated as part of the value") {
+		t.Errorf("%+v", r)
 	}
 }

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +10,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/txntext"
+	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/plain"
 )
 
@@ -60,7 +60,7 @@ func (a *app) txn(cmd *cobra.Command, interactive bool) error {
 
 	// A user at a terminal may press Ctrl-D to abort, so EOF must not commit a typed transaction.
 	typed := interactive || isTerminal(a.Stdin)
-	r := &txnReader{app: a, in: bufio.NewReaderSize(a.text, inputBufferBytes), interactive: interactive}
+	r := &txnReader{app: a, limit: a.stdinLimit(), interactive: interactive}
 	conditions, err := readPart(r, "compares:", false, r.condition)
 	if err != nil {
 		return err
@@ -88,8 +88,22 @@ func (a *app) txn(cmd *cobra.Command, interactive bool) error {
 // txnReader reads the three parts of a transaction.
 type txnReader struct {
 	app         *app
-	in          *bufio.Reader
 	interactive bool
+	limit       input.Limit // of the whole transaction
+	readBytes   int64
+}
+
+// minLineBytes is what a short line counts toward the limit, since a parsed request takes far more memory than its text.
+const minLineBytes = 64
+
+func (r *txnReader) line() (string, error) {
+	line, err := r.limit.ReadLine(r.app.text)
+	r.readBytes += max(int64(len(line)), minLineBytes)
+	if r.readBytes > r.limit.Bytes || input.IsTooLarge(err) {
+		tooLarge := &input.TooLargeError{Limit: r.limit}
+		return "", fmt.Errorf("the transaction has more than %d lines, or is %w", r.limit.Bytes/minLineBytes, tooLarge)
+	}
+	return line, err
 }
 
 // readPart parses lines up to the next empty line. EOF may end the last part, since editors strip trailing empty lines. In any
@@ -100,7 +114,7 @@ func readPart[T any](r *txnReader, prompt string, last bool, parse func(line str
 	}
 	var part []T
 	for {
-		line, err := r.in.ReadString('\n')
+		line, err := r.line()
 		switch {
 		case errors.Is(err, io.EOF) && last: // the line may be the last request
 		case errors.Is(err, io.EOF):
@@ -115,6 +129,9 @@ func readPart[T any](r *txnReader, prompt string, last bool, parse func(line str
 			continue
 		}
 		item, err := parse(line)
+		if err != nil && strings.ContainsRune(line, 0) {
+			return nil, exit(invalidInput, errNUL)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -125,7 +142,7 @@ func readPart[T any](r *txnReader, prompt string, last bool, parse func(line str
 // checkTrailingInput returns an error if text follows the transaction. That means an extra empty line moved lines from one part
 // into the next. Comments are allowed. It checks only buffered input and does not block.
 func (r *txnReader) checkTrailingInput() error {
-	rest, _ := r.in.Peek(r.in.Buffered())
+	rest, _ := r.app.text.Peek(r.app.text.Buffered())
 	for line := range strings.Lines(string(rest)) {
 		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
 			return exit(invalidInput, fmt.Errorf("text after the end of the transaction: %s; an empty line ends a section, "+

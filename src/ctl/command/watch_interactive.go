@@ -1,7 +1,6 @@
 package command
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -57,9 +56,9 @@ func (s *watchSession) end(reason error) {
 }
 
 func (s *watchSession) read(ctx context.Context) {
-	in := bufio.NewReader(s.app.text)
+	limit := s.app.stdinLimit()
 	for {
-		line, err := in.ReadString('\n')
+		line, err := limit.ReadLine(s.app.text)
 		if err == nil || line != "" {
 			if err := s.do(ctx, strings.TrimRight(line, "\r\n")); err != nil {
 				s.end(err)
@@ -91,6 +90,8 @@ func (s *watchSession) do(ctx context.Context, line string) error {
 		if err := s.client.RequestProgress(ctx); err != nil {
 			s.warnf("failed to request a progress notification: %v\n", err)
 		}
+	case strings.ContainsRune(line, 0):
+		s.warnf("Invalid command %s (%v)\n", line, errNUL)
 	default:
 		s.warnf("Invalid command %s (only support watch)\n", line)
 	}

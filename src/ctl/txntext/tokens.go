@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
 // word matches one argument: in double quotes with escapes, in single quotes, or up to the next space. What follows a closing
@@ -18,6 +19,9 @@ var word = regexp.MustCompile(quoted + `|[^\s"']\S*`)
 // quoted matches a double-quoted string with escapes, or a single-quoted string.
 const quoted = `"(?:\\.|[^"\\])*"|'[^']*'`
 
+// maxWords bounds the memory for the arguments of one line. A request has at most a few.
+const maxWords = 10_000
+
 var errOpenQuote = errors.New("unterminated quote")
 
 // Tokens splits a request into its arguments. Double-quoted strings support Go escapes (\n, \x00, \u00e9). Single-quoted and
@@ -25,7 +29,11 @@ var errOpenQuote = errors.New("unterminated quote")
 func Tokens(line string) ([]string, error) {
 	var tokens []string
 	end := 0
-	for _, at := range word.FindAllStringIndex(line, -1) {
+	words := word.FindAllStringIndex(line, maxWords+1)
+	if len(words) > maxWords {
+		return nil, fmt.Errorf("the line has more than %d words; quote a value that contains spaces", maxWords)
+	}
+	for _, at := range words {
 		if strings.TrimSpace(line[end:at[0]]) != "" {
 			return nil, errOpenQuote
 		}
@@ -46,6 +54,9 @@ func Tokens(line string) ([]string, error) {
 func unquoteToken(token string) (string, error) {
 	switch token[0] {
 	case '"':
+		if !utf8.ValidString(token) { // Unquote would replace those bytes
+			return "", fmt.Errorf(`%s is not UTF-8; save the text as UTF-8, or write other bytes as \xff`, token)
+		}
 		text, err := strconv.Unquote(token)
 		if err != nil {
 			return "", fmt.Errorf(`%w in %s: inside double quotes, write a backslash as \\`, err, token)

@@ -5,16 +5,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"time"
 
 	"quoin.dev/api/usagepb"
 	"quoin.dev/ctl/internal/metrics"
+	"quoin.dev/pkg/input"
 )
 
-// maxPageBytes bounds a page that a member serves over HTTP.
-const maxPageBytes = 64 << 20
+// pageLimit bounds a page that a member serves over HTTP.
+var pageLimit = input.Limit{What: "a page or profile", Bytes: 64 << 20}
 
 // ErrNoPage means that a member responds to a path with HTTP status 404.
 var ErrNoPage = errors.New("the member does not serve this page")
@@ -35,12 +35,10 @@ func (c *Cluster) page(ctx context.Context, m Member, path string, timeout time.
 		return nil, cmp.Or(errors.Unwrap(err), err) // without the URL, which the caller knows
 	}
 	defer resp.Body.Close()
-	content, err := io.ReadAll(io.LimitReader(resp.Body, maxPageBytes+1))
+	content, err := pageLimit.ReadAll(resp.Body)
 	switch {
 	case err != nil:
 		return nil, err
-	case len(content) > maxPageBytes:
-		return nil, fmt.Errorf("the page is larger than %d bytes", maxPageBytes)
 	case resp.StatusCode == http.StatusOK:
 		return content, nil
 	case resp.StatusCode == http.StatusNotFound:

@@ -63,3 +63,14 @@ func TestBatchesStayWithinLimits(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestUploadLimit(t *testing.T) {
+	c, largest := offline(t, true), "a="+strings.Repeat("x", 32<<20-2)
+	const refusal = "larger than 32 MiB"
+	if got := c.do("POST /view/change/import", largest).Body.String(); !strings.Contains(got, "choose a file") {
+		t.Errorf("the largest form: %.200s", got)
+	}
+	if got := c.do("POST /view/change/import", largest+"x").Body.String(); !strings.Contains(got, refusal) {
+		t.Errorf("one more byte: %.200s", got)
+	}
+}

@@ -19,6 +19,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/pkg/clusterurl"
+	"quoin.dev/pkg/input"
 )
 
 const (
@@ -87,14 +88,14 @@ func Fetch(ctx context.Context, cfg client.Config, endpoint string, names ...str
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("%w (HTTP status %d)", ErrNotServed, resp.StatusCode)
 	}
-	return parse(io.LimitReader(resp.Body, maxPageBytes), names)
+	return parse(resp.Body, names)
 }
 
 // parse passes only the lines of the named samples to expfmt, so the rest of the page takes no memory and may be malformed. Without
 // the TYPE lines, every sample is untyped and keeps its own name, even a histogram's bucket.
 func parse(page io.Reader, names []string) (samples []Sample, err error) {
 	var wanted bytes.Buffer
-	lines := bufio.NewScanner(page)
+	lines := bufio.NewScanner(input.Limit{What: "a metrics page", Bytes: maxPageBytes}.Reader(page))
 	for lines.Scan() {
 		line := lines.Text()
 		if end := strings.IndexAny(line, "{ "); end > 0 && slices.Contains(names, line[:end]) {

@@ -64,3 +64,15 @@ func TestFetchOverASocket(t *testing.T) {
 		}
 	}
 }
+
+// Cutting a page short could cut a number, or hide a sample.
+func TestPageLimit(t *testing.T) {
+	page := strings.Repeat("# "+strings.Repeat("x", 1021)+"\n", 16<<10-1) + strings.Repeat("\n", 1020) + "a 12"
+	if got, err := parse(strings.NewReader(page), []string{"a"}); err != nil || len(got) != 1 || got[0].Value != 12 {
+		t.Errorf("got %v, %v", got, err)
+	}
+	got, err := parse(strings.NewReader(page+"3"), []string{"a"})
+	if err == nil || !strings.Contains(err.Error(), "larger than 16 MiB") {
+		t.Errorf("got %v, %v", got, err)
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"time"
 
+	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/vfs"
 )
 
@@ -52,7 +53,7 @@ func readSettingsFile(path string) (f settingsFile, err error) {
 	if !f.info.Mode().IsRegular() {
 		return f, fmt.Errorf("%s is not a regular file", path)
 	}
-	content, err := os.ReadFile(path)
+	content, err := input.Settings.ReadFile(path)
 	f.content = string(content)
 	return f, err
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"quoin.dev/ctl/internal/admin"
+	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/vfs"
 )
 
@@ -43,7 +44,7 @@ func (j journal) find(ref string) record {
 	for _, f := range files {
 		var r record
 		path := filepath.Join(j.dir, f.Name())
-		content, err := os.ReadFile(path)
+		content, err := input.Settings.ReadFile(path)
 		if err != nil || json.Unmarshal(content, &r) != nil || path != j.path(r.Name) {
 			continue
 		}
