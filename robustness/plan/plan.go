@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"quoin.dev/pkg/input"
 )
 
 // FileName is the name of the plan file in a run directory.
@@ -122,12 +124,14 @@ func (p *Plan) Write(dir string) error {
 	return os.WriteFile(filepath.Join(dir, FileName), append(data, '\n'), 0o644)
 }
 
+var planLimit = input.Limit{What: "a plan", Bytes: 64 << 20}
+
 // Read loads a plan from a file or a run directory.
 func Read(path string) (*Plan, error) {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		path = filepath.Join(path, FileName)
 	}
-	data, err := os.ReadFile(path)
+	data, err := planLimit.ReadText(path)
 	if err != nil {
 		return nil, err
 	}

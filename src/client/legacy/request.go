@@ -6,13 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
 	"time"
 
 	"quoin.dev/api/version"
+	"quoin.dev/pkg/input"
 )
 
 // request is an HTTP request that can be sent to any endpoint.
@@ -84,9 +84,12 @@ func (c *client) sendTo(ctx context.Context, u url.URL, r request) (*http.Respon
 		return nil, nil, err
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
+	body, err := responseLimit.ReadAll(resp.Body)
 	return resp, body, err
 }
+
+// responseLimit is as large as that of a gRPC response, since a recursive get returns a whole store.
+var responseLimit = input.Limit{What: "a response", Bytes: 2 << 30}
 
 // GetVersion implements Client.
 func (c *client) GetVersion(ctx context.Context) (*version.Versions, error) {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"quoin.dev/pkg/input"
@@ -28,11 +27,11 @@ func set(field any, v input.Node) (err error) {
 		*field, err = input.Bool(v.Text)
 	case *int:
 		var n int64
-		n, err = parseInt(v.Text)
+		n, err = strconv.ParseInt(input.Integer(v.Text), 0, strconv.IntSize)
 		*field = int(n)
 	case *uint:
 		var n uint64
-		n, err = strconv.ParseUint(v.Text, 0, strconv.IntSize)
+		n, err = strconv.ParseUint(input.Integer(v.Text), 0, strconv.IntSize)
 		*field = uint(n)
 	case *float64:
 		*field, err = strconv.ParseFloat(v.Text, 64)
@@ -62,20 +61,9 @@ func stringList(v input.Node) ([]string, error) {
 	return out, nil
 }
 
-// parseInt parses an integer, which may have an exponent, as in 1e9.
-func parseInt(text string) (int64, error) {
-	n, err := strconv.ParseInt(text, 0, 64)
-	if err != nil && strings.ContainsAny(text, "eE") {
-		if f, floatErr := strconv.ParseFloat(text, 64); floatErr == nil && f == float64(int64(f)) {
-			return int64(f), nil
-		}
-	}
-	return n, err
-}
-
 // parseDuration parses a duration or a number of nanoseconds. It rejects a number so small that another unit must be meant.
 func parseDuration(text string) (time.Duration, error) {
-	n, err := parseInt(text)
+	n, err := strconv.ParseInt(input.Integer(text), 0, 64)
 	if err != nil {
 		return time.ParseDuration(text)
 	}

@@ -17,7 +17,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"os"
 	"reflect"
 	"strings"
 
@@ -43,7 +42,7 @@ var misnamedTLSKeys = map[string]string{"cert": "cert-file", "key": "key-file", 
 // NewConfig reads a configuration file. The result has a TLS config unless the file sets insecure-transport. The TLS files are
 // read once; to reload them, set Config.GetTLS.
 func NewConfig(fpath string) (*client.Config, error) {
-	text, err := os.ReadFile(fpath)
+	text, err := input.Settings.ReadText(fpath)
 	if err != nil {
 		return nil, err
 	}

@@ -97,3 +97,14 @@ func TestMistakes(t *testing.T) {
 		t.Errorf("no file: %v", err)
 	}
 }
+
+func TestFileLimit(t *testing.T) {
+	const setting = "username: a\n"
+	largest := setting + strings.Repeat("#", 1<<20-len(setting))
+	if cfg, err := read(t, largest); err != nil || cfg.Username != "a" {
+		t.Errorf("got %v", err)
+	}
+	if _, err := read(t, largest+"#"); err == nil || !strings.Contains(err.Error(), "larger than 1 MiB") {
+		t.Errorf("got %v", err)
+	}
+}

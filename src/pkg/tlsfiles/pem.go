@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"quoin.dev/pkg/input"
 )
 
 // The PEM block types that this package recognizes. derBlocks assigns them to the contents of DER files.
@@ -50,32 +52,31 @@ func Blocks(content []byte) (all []*pem.Block, damaged int) {
 	return all, begun - len(all)
 }
 
-var (
-	pemBegin  = []byte("-----BEGIN ")
-	utf8BOM   = []byte("\xef\xbb\xbf")
-	utf16BOMs = [][]byte{[]byte("\xff\xfe"), []byte("\xfe\xff")}
+var pemBegin = []byte("-----BEGIN ")
+
+// pemLineEnds ends each line with \n, also where files were concatenated.
+var pemLineEnds = strings.NewReplacer(
+	"\r\n", "\n", `\r\n`, "\n", `\n`, "\n", "\r", "\n", "\ufeff", "\n",
+	"----------BEGIN ", "-----\n-----BEGIN ",
 )
 
 // normalizePEM undoes what editors, shells and careless concatenation do to PEM. It handles UTF-16, byte-order marks,
 // indentation, any line ending including a literal \n, and a block that starts on the last line of the previous one.
 // encoding/pem finds a block only at the start of an ASCII line.
 func normalizePEM(content []byte) []byte {
-	if slices.ContainsFunc(utf16BOMs, func(mark []byte) bool { return bytes.HasPrefix(content, mark) }) {
-		content = bytes.ReplaceAll(content[2:], []byte{0}, nil)
+	if input.HasByteOrderMark(content) { // Decode would copy a large CRL
+		content = input.Decode(content)
 	}
 	if !bytes.Contains(content, pemBegin) {
-		return content
+		return nil
 	}
-	content = bytes.ReplaceAll(content, utf8BOM, nil)
-	for _, end := range []string{"\r\n", `\r\n`, `\n`, "\r"} {
-		content = bytes.ReplaceAll(content, []byte(end), []byte("\n"))
+	text := make([]byte, 0, len(content)+1)
+	for part := range bytes.Lines(content) {
+		for line := range strings.Lines(pemLineEnds.Replace(string(part))) {
+			text = append(append(text, strings.TrimSpace(line)...), '\n')
+		}
 	}
-	content = bytes.ReplaceAll(content, []byte("----------BEGIN "), []byte("-----\n-----BEGIN "))
-	lines := bytes.Split(content, []byte("\n"))
-	for i := range lines {
-		lines[i] = bytes.TrimSpace(lines[i])
-	}
-	return bytes.Join(lines, []byte("\n"))
+	return text
 }
 
 // derBlocks converts a DER file to PEM blocks. It returns nil if the content is not recognized.

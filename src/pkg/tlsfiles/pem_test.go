@@ -11,6 +11,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
+	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/tlsfiles"
 	"quoin.dev/pkg/tlsfiles/certtest"
 )
@@ -214,5 +215,22 @@ func TestDamagedBundles(t *testing.T) {
 	_, err := tlsfiles.Open(w.at)
 	if damaged := (*tlsfiles.DamagedError)(nil); err == nil || errors.As(err, &damaged) || !strings.Contains(err.Error(), w.at.CRL+": its PEM data is truncated") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestFileLimit(t *testing.T) {
+	w := newWorld(t)
+	open := func(bytes int64) error {
+		if err := os.Truncate(w.ca.CA(), bytes); err != nil { // pads it with zeros
+			t.Fatal(err)
+		}
+		_, err := tlsfiles.Open(tlsfiles.Options{Files: tlsfiles.Files{CA: w.ca.CA()}})
+		return err
+	}
+	if err := open(64 << 20); err != nil {
+		t.Error(err)
+	}
+	if err := open(64<<20 + 1); !input.IsTooLarge(err) {
+		t.Errorf("one more byte: %v", err)
 	}
 }

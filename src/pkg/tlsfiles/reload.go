@@ -4,17 +4,16 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"quoin.dev/pkg/input"
 )
 
 const (
-	// maxFileBytes limits the size of a file. The largest CRLs in use are a few megabytes.
-	maxFileBytes = 64 << 20
 	// mtimeStableAfter is how old an mtime must be before another write is sure to change it. Newer files are always reread.
 	mtimeStableAfter = 2 * time.Second
 	// reloadWaitTimeout limits the wait for another goroutine's reload, which may be stuck on a hung file system.
@@ -149,19 +148,7 @@ func read(name string) ([]byte, error) {
 	if name == "" {
 		return nil, nil
 	}
-	file, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	content, err := io.ReadAll(io.LimitReader(file, maxFileBytes+1))
-	if err != nil {
-		return nil, err
-	}
-	if len(content) > maxFileBytes {
-		return nil, fmt.Errorf("%s is larger than %d bytes", name, maxFileBytes)
-	}
-	return content, nil
+	return input.PEM.ReadFile(name)
 }
 
 func sumAll(contents [][]byte) [sha256.Size]byte {

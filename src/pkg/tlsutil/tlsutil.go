@@ -7,8 +7,8 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
 
+	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/tlsfiles"
 )
 
@@ -24,11 +24,11 @@ func NewCert(certfile, keyfile string, parseFunc func([]byte, []byte) (tls.Certi
 		}
 		return store.Client().GetClientCertificate(nil)
 	}
-	cert, err := os.ReadFile(certfile)
+	cert, err := input.PEM.ReadFile(certfile)
 	if err != nil {
 		return nil, err
 	}
-	key, err := os.ReadFile(keyfile)
+	key, err := input.PEM.ReadFile(keyfile)
 	if err != nil {
 		return nil, err
 	}
@@ -44,7 +44,7 @@ func NewCert(certfile, keyfile string, parseFunc func([]byte, []byte) (tls.Certi
 func NewCertPool(CAFiles []string) (*x509.CertPool, error) {
 	pool := x509.NewCertPool()
 	for _, file := range CAFiles {
-		content, err := os.ReadFile(file)
+		content, err := input.PEM.ReadFile(file)
 		if err != nil {
 			return nil, err
 		}

@@ -4,14 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"go.uber.org/zap"
 
+	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/tlsutil"
 	"quoin.dev/pkg/transport"
 	v2 "quoin.dev/proxy/v2"
@@ -161,11 +160,11 @@ func (s *v2Settings) completeCluster() error {
 		return errors.New("--user and --password-file must both be given")
 	}
 	if s.passwordFile != "" {
-		password, err := os.ReadFile(s.passwordFile)
+		password, err := input.ReadPassword(s.passwordFile)
 		if err != nil {
 			return err
 		}
-		s.Password = strings.TrimRight(string(password), "\r\n")
+		s.Password = password
 	}
 	return s.secureCluster()
 }

@@ -99,6 +99,7 @@ func TestV2StartRefuses(t *testing.T) {
 		"must both be given":          "--user root",
 		"--cert and --key":            "--cert " + named.Cert,
 		"no such file":                "--user root --password-file missing",
+		"is empty":                    "--user root --password-file " + os.DevNull,
 		"set --cert-file":             "--trusted-ca-file " + ca.CA(),
 		"--tls-min-version":           "--tls-min-version 9",
 		"common name":                 "--cert " + named.Cert + " --key " + named.Key,

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"os"
@@ -8,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/client"
+	"quoin.dev/pkg/input"
 	"quoin.dev/proxy/v2/store"
 	"quoin.dev/storage/v2layout"
 )
@@ -64,7 +66,7 @@ func (a *app) loadV2(s v2Settings, file string) error {
 	defer c.Close()
 	to := store.New(c, layout)
 	defer to.Close()
-	loaded, err := to.Load(ctx, in)
+	loaded, err := to.Load(ctx, input.NewTextReader(bufio.NewReader(in)))
 	fmt.Fprintf(a.Stdout, "%d keys and directories created, %d already existed, %d expired\n", loaded.Created, loaded.Existing, loaded.Expired)
 	return err
 }

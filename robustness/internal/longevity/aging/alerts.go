@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"quoin.dev/pkg/input"
 )
 
 // latencyAlerts match whenever the machine stalls.
@@ -48,7 +50,7 @@ func (r Record) checkAlerts(ctx context.Context, c Criteria) (Status, string) {
 }
 
 func readRules(c Criteria) (rules []rule, err error) {
-	text, err := os.ReadFile(c.Alerts)
+	text, err := input.Settings.ReadText(c.Alerts)
 	if err != nil {
 		return nil, err
 	}

@@ -10,18 +10,14 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/golang-jwt/jwt/v5"
 
+	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/tlsfiles"
 )
-
-// maxKeyFileBytes bounds a key file; a bundle of a hundred RSA keys fits.
-const maxKeyFileBytes = 1 << 20
 
 // minRSABits is the size below which crypto/rsa neither signs nor verifies.
 const minRSABits = 1024
@@ -68,15 +64,7 @@ func readKeyFile(path string) ([]byte, error) {
 	if path == "" {
 		return nil, nil
 	}
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, invalid("%v", err)
-	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxKeyFileBytes+1))
-	if err == nil && len(data) > maxKeyFileBytes {
-		err = fmt.Errorf("%s is larger than %d bytes", path, maxKeyFileBytes)
-	}
+	data, err := input.Settings.ReadFile(path) // a bundle of a hundred RSA keys fits
 	if err != nil {
 		return nil, invalid("%v", err)
 	}

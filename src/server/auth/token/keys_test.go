@@ -16,8 +16,8 @@ func TestKeyFilesAreBounded(t *testing.T) {
 	check := func(size int) error {
 		return must(Parse(keep(t, "", strings.Repeat("s", size)).option("HS256"))).CheckFiles()
 	}
-	w.Expect(check(maxKeyFileBytes)).To(Succeed())
-	w.Expect(check(maxKeyFileBytes + 1)).To(And(MatchError(ErrInvalidOptions), MatchError(HaveSuffix("is larger than 1048576 bytes"))))
+	w.Expect(check(1 << 20)).To(Succeed())
+	w.Expect(check(1<<20 + 1)).To(And(MatchError(ErrInvalidOptions), MatchError(ContainSubstring("is larger than 1 MiB"))))
 }
 
 // The files are read every second. A new file gets the lowest free descriptor, which shows how many are in use.
