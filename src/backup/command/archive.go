@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -22,6 +23,7 @@ import (
 type archiveFlags struct {
 	urlFlag, url           string
 	identities, recipients []string
+	maxManifests           int64 // 0 for the commands that write: retention must work on any number
 }
 
 func (f *archiveFlags) defineURL(fs *pflag.FlagSet, name string, otherVariables ...string) {
@@ -29,7 +31,19 @@ func (f *archiveFlags) defineURL(fs *pflag.FlagSet, name string, otherVariables 
 	envFlag(fs, textValue(&f.url, "URL"), name, "a directory, or an s3://, gs:// or azblob:// URL", otherVariables...)
 }
 
-func (f *archiveFlags) defineFrom(fs *pflag.FlagSet) { f.defineURL(fs, "from", envPrefix+"TO") }
+// defaultMaxManifests covers two years of increments every 10 s and hourly copies, if nothing is deleted.
+const defaultMaxManifests = 10_000_000
+
+func (f *archiveFlags) defineFrom(fs *pflag.FlagSet) {
+	f.defineURL(fs, "from", envPrefix+"TO")
+	f.maxManifests = defaultMaxManifests
+	envFlag(fs, &value{kind: "int", text: strconv.Itoa(defaultMaxManifests), parse: func(text string) (err error) {
+		if f.maxManifests, err = strconv.ParseInt(text, 10, 64); err != nil || f.maxManifests < 0 {
+			return errors.New("specify a positive integer, or 0 for no limit")
+		}
+		return nil
+	}}, "max-manifests", "refuse a destination with more manifests, to limit memory use (0: no limit)")
+}
 
 func (f *archiveFlags) open(ctx context.Context) (*archive.Archive, error) {
 	if f.url == "" {
@@ -46,7 +60,7 @@ func (f *archiveFlags) open(ctx context.Context) (*archive.Archive, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &archive.Archive{Store: store, Keyring: ring}, nil
+	return &archive.Archive{Store: store, Keyring: ring, MaxManifests: f.maxManifests}, nil
 }
 
 func (f *archiveFlags) load(ctx context.Context) (*archive.Archive, catalog.Catalog, error) {
@@ -55,6 +69,11 @@ func (f *archiveFlags) load(ctx context.Context) (*archive.Archive, catalog.Cata
 		return nil, nil, err
 	}
 	cat, err := arc.Load(ctx)
+	if errors.Is(err, archive.ErrTooMany) {
+		err = fmt.Errorf("%w (the limit is %d); add --max-manifests=0 to read them all, which takes about 100 MB of "+
+			"memory for each million. To have fewer, back up with --keep, give each cluster its own destination, or "+
+			"delete old timelines", err, f.maxManifests)
+	}
 	return arc, cat, err
 }
 

@@ -89,10 +89,11 @@ func (a *app) checkAll(ctx context.Context, f *checkFlags) error {
 	}
 	checked, failed := 0, 0
 	for _, t := range cat {
+		head, reach := t.Head(), t.Reaches()
 		for i, c := range t.Copies {
-			revision := t.Head().Last
+			revision := head.Last
 			if i+1 < len(t.Copies) {
-				revision = min(t.Reach(c).Last, t.Copies[i+1].Last)
+				revision = min(reach(c).Last, t.Copies[i+1].Last)
 			}
 			p, err := t.Plan(c, revision)
 			if err == nil {

@@ -135,3 +135,14 @@ func TestManifestLimit(t *testing.T) {
 	must(0, os.WriteFile(name, append(manifest, ' '), 0o600))
 	s.expect(1, "larger than 1 MiB", "fetch", s.fresh())
 }
+
+func TestTooManyManifestsCanStillBeRestored(t *testing.T) {
+	s := newSite(t)
+	s.env["QUOIN_BACKUP_MAX_MANIFESTS"] = "1"
+	for range 2 {
+		s.expect(0, "", "once", "--keep=1h")
+	}
+	s.expect(1, "add --max-manifests=0", "list")
+	s.expect(1, "add --max-manifests=0", "fetch", s.fresh())
+	s.expect(0, "", "fetch", s.fresh(), "--max-manifests=0")
+}

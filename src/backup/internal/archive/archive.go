@@ -27,6 +27,8 @@ import (
 type Archive struct {
 	Store   objstore.Store
 	Keyring *keyring.Keyring
+	// MaxManifests limits Load, unless it is 0. A manifest that Load must read counts as documentWeight of them.
+	MaxManifests int64
 
 	all, recent loader   // of Load and LoadRecent
 	listedDates sync.Map // by TimelineID: a time.Time around which LoadRecent lists the increments

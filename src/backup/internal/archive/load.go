@@ -3,6 +3,7 @@ package archive
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +20,12 @@ type loader struct {
 	loaded map[manifestName]*document // what the last one has read
 }
 
+// documentWeight is how many increments take the memory of one full copy or verification.
+const documentWeight = 50
+
+// ErrTooMany means that an archive exceeds MaxManifests.
+var ErrTooMany = errors.New("too many manifests")
+
 // Load lists the manifests, and reads those of full copies and verifications that it has not read before. It ignores foreign files.
 // A manifest that cannot be read affects only its own copy.
 func (a *Archive) Load(ctx context.Context) (catalog.Catalog, error) {
@@ -26,7 +33,10 @@ func (a *Archive) Load(ctx context.Context) (catalog.Catalog, error) {
 	defer a.all.Unlock()
 	var cat catalog.Catalog
 	var names []manifestName
-	err := a.Store.Scan(ctx, manifestDir, func(text string) (skipTo string) {
+	var count int64
+	scanCtx, stop := context.WithCancel(ctx)
+	defer stop()
+	err := a.Store.Scan(scanCtx, manifestDir, func(text string) (skipTo string) {
 		name, ok := parseName(text)
 		if !ok {
 			return ""
@@ -38,11 +48,19 @@ func (a *Archive) Load(ctx context.Context) (catalog.Catalog, error) {
 		switch name.kind {
 		case kindIncrement:
 			t.Increments = append(t.Increments, name.entry)
+			count++
 		case kindFull, kindVerification:
 			names = append(names, name)
+			count += documentWeight
+		}
+		if a.MaxManifests > 0 && count > a.MaxManifests {
+			stop()
 		}
 		return ""
 	})
+	if scanCtx.Err() != nil && ctx.Err() == nil {
+		return nil, fmt.Errorf("%s has %w", a.Store, ErrTooMany)
+	}
 	if err != nil {
 		return nil, err
 	}

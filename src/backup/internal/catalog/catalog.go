@@ -22,15 +22,29 @@ type Timeline struct {
 	ID         TimelineID
 	Copies     []*Copy // by revision, then in the order of writing
 	Increments []Entry // by first revision
+
+	longest int64 // the most revisions in one increment; 0 before Sort
 }
 
 // Sort establishes the order of the copies, their verifications and the increments.
 func (t *Timeline) Sort() {
 	slices.SortFunc(t.Increments, byRevision)
+	for _, e := range t.Increments {
+		t.longest = max(t.longest, e.Last-e.First+1)
+	}
 	t.sortCopies()
 	for _, c := range t.Copies {
 		slices.SortFunc(c.Verifications, func(a, b Verification) int { return byTime(a.Entry, b.Entry) })
 	}
+}
+
+// incrementsFrom returns the increments without most of those that end before a revision.
+func (t *Timeline) incrementsFrom(revision int64) []Entry {
+	if t.longest == 0 {
+		return t.Increments
+	}
+	i := sort.Search(len(t.Increments), func(i int) bool { return t.Increments[i].First > revision-t.longest })
+	return t.Increments[i:]
 }
 
 // entries yields the copies and the increments.

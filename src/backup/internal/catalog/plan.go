@@ -163,7 +163,7 @@ func (t *Timeline) Plan(base *Copy, revision int64) (*Plan, error) {
 // Chain returns the fewest usable increments that lead from one revision to another, or as far as possible.
 func (t *Timeline) Chain(from, to int64, usable func(Entry) bool) (chain []Entry, reached int64) {
 	reached = from
-	for rest := t.Increments; reached < to; {
+	for rest := t.incrementsFrom(from + 1); reached < to; {
 		var best Entry
 		for ; len(rest) > 0 && rest[0].First <= reached+1; rest = rest[1:] {
 			if rest[0].Last > best.Last && usable(rest[0]) {

@@ -63,3 +63,15 @@ func TestPlan(t *testing.T) {
 		}
 	}
 }
+
+func TestChainUsesAnIncrementThatBeganLongBefore(t *testing.T) {
+	long := Entry{First: 1, Last: 100}
+	timeline := &Timeline{Increments: []Entry{{First: 2, Last: 2}, {First: 99, Last: 99}, long}}
+	timeline.Sort()
+	for _, from := range []int64{0, 50, 99} {
+		chain, reached := timeline.Chain(from, 100, func(Entry) bool { return true })
+		if reached != 100 || len(chain) != 1 || chain[0] != long {
+			t.Errorf("from %d: got %v, which reaches %d", from, chain, reached)
+		}
+	}
+}

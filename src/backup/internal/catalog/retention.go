@@ -137,12 +137,8 @@ func (p Policy) expired(t *Timeline, clock Clock, keep map[*Copy]bool) (copies [
 			copies = append(copies, c)
 		}
 	}
-	for _, e := range t.Increments[:oldIncrements] {
-		if e.Last <= floor {
-			increments = append(increments, e)
-		}
-	}
-	return copies, increments
+	increments = append(increments, t.Increments[:oldIncrements]...)
+	return copies, slices.DeleteFunc(increments, func(e Entry) bool { return e.Last > floor })
 }
 
 // lastGoodCopies returns up to minCopies copies of a cluster.

@@ -124,26 +124,15 @@ func (d directory) get(_ context.Context, key string, offsetBytes int64) (tail, 
 }
 
 func (d directory) list(ctx context.Context, prefix, _ string, fn func(string, int64) bool) error {
-	entries, err := d.fs.ReadDir(d.path(prefix))
-	if err != nil {
-		return ignoreNotExist(err)
-	}
-	for _, entry := range entries {
-		key := prefix + entry.Name()
-		info, err := d.fs.Stat(d.path(key))
-		switch {
-		case err != nil:
-			err = ignoreNotExist(err) // deleted since ReadDir
-		case info.IsDir():
-			err = d.list(ctx, key+"/", "", fn)
-		case info.Mode().IsRegular():
+	var failure error
+	err := d.scan(ctx, prefix, func(key string) {
+		if info, err := d.fs.Stat(d.path(key)); err != nil {
+			failure = cmp.Or(failure, ignoreNotExist(err)) // it may have been deleted meanwhile
+		} else if ctx.Err() == nil {
 			fn(key, info.Size())
 		}
-		if err = cmp.Or(err, ctx.Err()); err != nil {
-			return err
-		}
-	}
-	return nil
+	})
+	return cmp.Or(err, failure)
 }
 
 // delete syncs the directory, so that a power loss cannot bring back a manifest whose object was deleted after it.

@@ -47,7 +47,7 @@ func (s *store) scanBucket(ctx context.Context, prefix string, fn func(string) s
 	}
 }
 
-// scan is like list, but needs neither a system call nor lasting memory for each file.
+// scan calls fn for each file below prefix. It needs neither a system call nor lasting memory for each file.
 func (d directory) scan(ctx context.Context, prefix string, fn func(key string)) error {
 	dir, err := os.Open(d.path(prefix)) // vfs reads only whole directories
 	if err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"syscall"
 	"time"
 
@@ -46,14 +45,9 @@ func (j *Job) checkNotExpired(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	t := cat.Timeline(j.Plan.Timeline.ID)
-	if t.Newest(func(c *catalog.Copy) bool { return c.Entry == j.Plan.Copy.Entry }) == nil {
+	p := j.Plan
+	if !cat.Holds(catalog.Batch{Timeline: p.Timeline.ID, Copies: []*catalog.Copy{p.Copy}, Increments: p.Increments}) {
 		return ErrExpired
-	}
-	for _, e := range j.Plan.Increments {
-		if !slices.Contains(t.Increments, e) {
-			return ErrExpired
-		}
 	}
 	return nil
 }
