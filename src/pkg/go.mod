@@ -3,6 +3,7 @@ module quoin.dev/pkg
 go 1.26.0
 
 require (
+	github.com/spf13/pflag v1.0.10
 	go.yaml.in/yaml/v3 v3.0.6
 	golang.org/x/sys v0.51.0
 	golang.org/x/text v0.45.0

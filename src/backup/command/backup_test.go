@@ -130,7 +130,7 @@ func TestUsageErrors(t *testing.T) {
 		"completion csh":                 "csh",
 		"once --to s3:/bucket":           "invalid location",
 		"restore":                        "--data-dir is required",
-		"run --every 10":                 "such as 30s",
+		"run --every 10":                 "such as 10s",
 		"run --keep 1h:7d":               "the age comes first",
 		"run --max-rate 50":              "such as 50MB/s",
 		"run --max-rate 0MB/s":           "such as 50MB/s",

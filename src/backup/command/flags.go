@@ -11,6 +11,7 @@ import (
 
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/pkg/input"
+	"quoin.dev/pkg/input/inputflag"
 )
 
 const (
@@ -18,7 +19,7 @@ const (
 	envAnnotation = "variables"
 )
 
-// value is a flag that ignores the quotes and blanks that manifests and environment files leave around its text.
+// value is a flag with its own parser.
 type value struct {
 	kind, text string
 	parse      func(string) error
@@ -27,13 +28,9 @@ type value struct {
 func (v *value) Type() string   { return v.kind }
 func (v *value) String() string { return v.text }
 
-func (v *value) Set(text string) (err error) {
-	if v.text = text; v.kind != listKind { // the items of a list have their own quotes
-		if v.text, err = input.Value(text); err != nil {
-			return err
-		}
-	}
-	return v.parse(v.text)
+func (v *value) Set(text string) error {
+	v.text = text
+	return v.parse(text)
 }
 
 const listKind = "list"
@@ -52,13 +49,12 @@ func textValue(to *string, kind string) *value {
 func listValue(to *[]string) *value {
 	var all []string
 	return &value{listKind, strings.Join(*to, ","), func(text string) error {
-		items, err := input.List(text)
-		if err == nil && len(items) == 0 {
-			err = errors.New("it is empty")
+		if text == "" {
+			return errors.New("it is empty")
 		}
-		all = append(all, items...)
+		all = append(all, strings.Split(text, ",")...)
 		*to = all
-		return err
+		return nil
 	}}
 }
 
@@ -96,7 +92,7 @@ func (a *app) loadEnv(fs *pflag.FlagSet) (err error) {
 	fs.VisitAll(func(f *pflag.Flag) {
 		for _, name := range f.Annotations[envAnnotation] {
 			if text := a.Getenv(name); text != "" && !f.Changed {
-				if setErr := setFromVariable(f, text); setErr != nil {
+				if setErr := variableReader.Set(f, text); setErr != nil {
 					err = usagef("%s: %w", name, setErr)
 				}
 				return
@@ -106,17 +102,26 @@ func (a *app) loadEnv(fs *pflag.FlagSet) (err error) {
 	return err
 }
 
-// setFromVariable refuses a value that systemd and a shell read differently from the same file. The service would store
+// syntax lists the flags whose type does not tell how to read them.
+var syntax = map[string]input.Syntax{"endpoints": input.AsAddresses, "user": input.AsUser, "max-rate": input.AsWord}
+
+// flagReader accepts the names that variableReader refuses, so that backups under such a name stay reachable.
+var flagReader = inputflag.Reader{Syntax: syntax, OnDoubt: func(_ string, doubt input.Doubt) error {
+	if doubt == inputflag.UnmatchedQuote {
+		return input.ErrQuote
+	}
+	return nil
+}}
+
+// variableReader refuses a value that systemd and a shell read differently from the same file. The service would store
 // backups where a restore does not look. Reading the value as a shell does would abandon the backups in a directory
 // that really has such a name.
-func setFromVariable(f *pflag.Flag, text string) error {
-	_, hasComment := input.CutComments(text)
-	switch {
-	case f.Name == "user": // it may include a password
-	case hasComment:
-		return fmt.Errorf("the value ends in a comment; move the comment to its own line, or use --%s to keep the #", f.Name)
-	case input.HasPlaceholder(text) || strings.HasPrefix(text, "~/"):
-		return fmt.Errorf("the value has an unexpanded variable or ~; write it out, or use --%s to keep it", f.Name)
+var variableReader = inputflag.Reader{Syntax: syntax, OnDoubt: func(flag string, doubt input.Doubt) error {
+	switch doubt {
+	case inputflag.UnmatchedQuote:
+		return input.ErrQuote
+	case input.Comment:
+		return fmt.Errorf("the value ends in a comment; move the comment to its own line, or use --%s to keep the #", flag)
 	}
-	return f.Value.Set(text)
-}
+	return fmt.Errorf("the value has an unexpanded variable or ~; write it out, or use --%s to keep it", flag)
+}}

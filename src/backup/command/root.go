@@ -18,6 +18,7 @@ import (
 	"quoin.dev/api/version"
 	"quoin.dev/backup/internal/keyring"
 	"quoin.dev/pkg/errwriter"
+	"quoin.dev/pkg/input/inputflag"
 	"quoin.dev/pkg/plain"
 	"quoin.dev/pkg/vfs"
 )
@@ -47,6 +48,7 @@ func Run(ctx context.Context, p Process) int {
 	p.Stdout = out
 	a := &app{Process: p, log: newLogger(p.Stderr)}
 	root := a.rootCommand(program)
+	inputflag.Each(root, flagReader.Wrap)
 	root.SetArgs(p.Args)
 	root.SetErr(p.Stderr)
 	cmd, err := root.ExecuteContextC(ctx)

@@ -12,6 +12,7 @@ import (
 
 	"quoin.dev/ctl/internal/cmdline"
 	"quoin.dev/pkg/input"
+	"quoin.dev/pkg/input/inputflag"
 	"quoin.dev/pkg/plain"
 )
 
@@ -31,17 +32,18 @@ func (a *app) loadEnv(cmd *cobra.Command) error {
 		delete(set, name)
 	}
 	log := a.envLogger()
+	reader := inputflag.Reader{Syntax: globalSyntax, OnDoubt: func(flag string, doubt input.Doubt) error {
+		if doubt != input.PaddedCredential { // explain mentions it if the login fails
+			log.Warn("value is used as given",
+				zap.String("environment-variable", cmdline.Variable(flag)), zap.String("reason", string(doubt)))
+		}
+		return nil
+	}}
 	var conflict error
 	cmd.InheritedFlags().VisitAll(func(f *pflag.Flag) {
 		name := cmdline.Variable(f.Name)
 		value, present := set[name]
-		if conflict != nil {
-			return
-		}
-		if f.Changed && f.Value.Type() == "string" && !isSecret(name) {
-			_ = f.Value.Set(unquoted(f.Value.String())) // cannot fail for a string flag
-		}
-		if !present {
+		if conflict != nil || !present {
 			return
 		}
 		if f.Changed && cmd.CommandPath() == cmd.Root().Name()+" status" {
@@ -60,7 +62,7 @@ func (a *app) loadEnv(cmd *cobra.Command) error {
 			return
 		}
 		delete(set, name)
-		if err := f.Value.Set(a.trimEnvValue(log, name, value)); err != nil {
+		if err := reader.Set(f, value); err != nil {
 			// Some types clear the value before they report the error.
 			_ = f.Value.Set(f.DefValue)
 			log.Warn("ignoring an environment variable with an invalid value",
@@ -74,36 +76,6 @@ func (a *app) loadEnv(cmd *cobra.Command) error {
 		log.Warn("unrecognized environment variable", zap.String("environment-variable", name+"="+redact(name, set[name])))
 	}
 	return nil
-}
-
-// trimEnvValue strips the spaces, quotes and newlines that environment files, manifests and secrets leave around a value. A
-// password keeps its spaces and quotes, since they may be part of it.
-func (a *app) trimEnvValue(log *zap.Logger, name, value string) string {
-	line := input.Secret(value)
-	switch {
-	case strings.Contains(name, "PASSWORD"):
-		if inQuotes(line) {
-			log.Warn("the quotes around the password are treated as part of it; remove them if that is not intended",
-				zap.String("environment-variable", name))
-		}
-		return line
-	case strings.Contains(name, "USER") && inQuotes(line):
-		return line[1 : len(line)-1]
-	case strings.Contains(name, "USER"):
-		return line
-	}
-	if before, found := input.CutComments(value); found && name == cmdline.Variable("endpoints") {
-		value = before // its words would become endpoints
-	} else if found { // etcdctl keeps it too
-		log.Warn("inline comment is treated as part of the value; move it to its own line",
-			zap.String("environment-variable", name))
-	}
-	return unquoted(value)
-}
-
-func inQuotes(text string) bool {
-	n := len(text)
-	return n > 1 && text[0] == text[n-1] && (text[0] == '"' || text[0] == '\'')
 }
 
 // getenv returns the value of an environment variable, or "" if it is not set.
@@ -122,11 +94,6 @@ func (a *app) dumpEnv(cmd *cobra.Command) {
 	cmd.InheritedFlags().VisitAll(func(f *pflag.Flag) {
 		plain.Fprintf(a.Stderr, "%s=%s\n", cmdline.Variable(f.Name), redact(cmdline.Variable(f.Name), f.Value.String()))
 	})
-}
-
-// isSecret reports whether the variable holds credentials, which may contain any character.
-func isSecret(name string) bool {
-	return strings.Contains(name, "PASSWORD") || strings.Contains(name, "TOKEN") || strings.Contains(name, "USER")
 }
 
 // redact masks passwords and tokens in a variable's value. It matches substrings of the name to cover misnamed variables too.

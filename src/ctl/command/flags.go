@@ -3,7 +3,6 @@ package command
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"quoin.dev/pkg/input"
+	"quoin.dev/pkg/input/inputflag"
 )
 
 const defaultCommandTimeout = 5 * time.Second
@@ -117,41 +117,18 @@ func (a *app) checkDashes(command string, flags *pflag.FlagSet, args []string) e
 	return nil
 }
 
-// lenientValue wraps a number, duration or bool flag. It accepts surrounding quotes and spaces, and yes or no for a bool.
-type lenientValue struct{ pflag.Value }
-
-// Set implements pflag.Value.
-func (v lenientValue) Set(text string) error {
-	text = unquoted(text)
-	switch v.Type() {
-	case "bool":
-		if on, err := input.Bool(text); err == nil {
-			text = strconv.FormatBool(on)
-		}
-	case "int", "int64", "uint", "uint64":
-		text = input.Integer(text)
-	case "duration":
-		if _, err := strconv.Atoi(text); err == nil && text != "0" {
-			return fmt.Errorf("the duration needs a unit, such as %ss", text)
-		}
-	}
-	return v.Value.Set(text)
+// globalSyntax lists the global flags whose type does not tell how to read them.
+var globalSyntax = map[string]input.Syntax{
+	"endpoints": input.AsAddresses, "user": input.AsUser, "password": input.AsPassword,
 }
 
-// makeFlagsLenient wraps every number, duration and bool flag in a lenientValue.
-func makeFlagsLenient(flags *pflag.FlagSet) {
-	flags.VisitAll(func(f *pflag.Flag) {
-		_, done := f.Value.(lenientValue)
-		if !done && slices.Contains([]string{"bool", "duration", "int", "int64", "uint", "uint64"}, f.Value.Type()) {
-			f.Value = lenientValue{f.Value}
+// wrapFlags makes the flags accept values as manifests and templates write them. Credentials, and the texts that single
+// commands take, are used as given.
+func wrapFlags(root *cobra.Command) {
+	root.PersistentFlags().VisitAll(func(f *pflag.Flag) {
+		if !slices.Contains([]string{"user", "password", "auth-jwt-token"}, f.Name) {
+			inputflag.Reader{Syntax: globalSyntax}.Wrap(f)
 		}
 	})
-}
-
-// eachCommand calls do for cmd and all its descendants.
-func eachCommand(cmd *cobra.Command, do func(*cobra.Command)) {
-	do(cmd)
-	for _, below := range cmd.Commands() {
-		eachCommand(below, do)
-	}
+	inputflag.Each(root, inputflag.WrapScalar)
 }

@@ -55,14 +55,6 @@ func splitList(text string) (elements []string) {
 	return elements
 }
 
-// unquoted strips surrounding spaces and matching quotes from text.
-func unquoted(text string) string {
-	if plain, err := input.Value(text); err == nil {
-		return plain
-	}
-	return strings.TrimSpace(text)
-}
-
 // hexDigits normalizes a hexadecimal ID to the form that the commands print: lower case, without spaces or a 0x prefix.
 func hexDigits(id string) string {
 	return strings.TrimPrefix(strings.ToLower(strings.TrimSpace(id)), "0x")

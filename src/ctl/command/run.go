@@ -84,10 +84,7 @@ func Run(ctx context.Context, p Process) int {
 		return int(a.report(cmd, err))
 	}
 	root := a.rootCommand()
-	eachCommand(root, func(cmd *cobra.Command) {
-		makeFlagsLenient(cmd.Flags())
-		makeFlagsLenient(cmd.PersistentFlags())
-	})
+	wrapFlags(root)
 	root.SetArgs(p.Args)
 	root.SetIn(p.Stdin)
 	root.SetOut(out)

@@ -150,7 +150,7 @@ func TestSettingsAsPeopleWriteThem(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	r = runWith([]string{"ETCDCTL_PASSWORD='p'"}, "", "get", "k", "--user=u", "--endpoints", s.address)
-	if !strings.Contains(r.stderr, `the quotes around the password`) || !strings.Contains(r.stderr, "ETCDCTL_PASSWORD") {
+	if r.code != 0 || r.stderr != "" {
 		t.Errorf("%+v", r)
 	}
 	checkAsked(t, s, &pb.AuthenticateRequest{Name: "u", Password: "'p'"}, get)

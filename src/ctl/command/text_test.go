@@ -1,6 +1,8 @@
 package command_test
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -9,6 +11,7 @@ import (
 
 	"quoin.dev/api/authpb"
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/rpctypes"
 	"quoin.dev/ctl/command"
 )
 
@@ -148,5 +151,19 @@ func TestCommentsInVariables(t *testing.T) {
 	r := runWith([]string{"ETCDCTL_CACERT=ca.pem # ours"}, "", "get", "k", "--endpoints", s.address)
 	if r.code == 0 || !strings.Contains(r.stderr, "inline comment is treated as part of the value") {
 		t.Errorf("%+v", r)
+	}
+}
+
+func TestFailedLoginNamesSpacesOrQuotesAroundThePassword(t *testing.T) {
+	s, file := startServer(t), filepath.Join(t.TempDir(), "password")
+	s.loginErr = rpctypes.ErrGRPCAuthFailed
+	for password, wantHint := range map[string]bool{"a b\n": false, "a b  \n": true, "'a'": true} {
+		if err := os.WriteFile(file, []byte(password), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		r := s.run("", "get", "k", "--user=u", "--password-file", file)
+		if r.code == 0 || strings.Contains(r.stderr, "spaces around the password") != wantHint {
+			t.Errorf("%q: %+v", password, r)
+		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"quoin.dev/client"
+	"quoin.dev/pkg/input/inputflag"
 	"quoin.dev/pkg/plain"
 )
 
@@ -17,7 +18,7 @@ func (a *app) txnRequest(line, name string, words []string) (client.Op, error) {
 	flags := pflag.NewFlagSet(name, pflag.ContinueOnError)
 	flags.Usage = func() {}
 	parse := func() error {
-		makeFlagsLenient(flags)
+		flags.VisitAll(inputflag.WrapScalar)
 		if err := flags.Parse(words); err != nil {
 			plain.Fprintf(a.Stderr, "Flags for %s:\n%s\n", name, plain.Block(flags.FlagUsages()))
 			return invalid

@@ -14,6 +14,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/ctl/printer"
 	"quoin.dev/ctl/txntext"
+	"quoin.dev/pkg/input/inputflag"
 	"quoin.dev/pkg/plain"
 )
 
@@ -131,7 +132,7 @@ func (a *app) readWatch(words []string) (watch, error) {
 	flags.Usage = func() {}
 	flags.SetOutput(io.Discard)
 	f.register(flags)
-	makeFlagsLenient(flags)
+	flags.VisitAll(inputflag.WrapScalar)
 	if err := flags.Parse(words); err != nil {
 		// Do not wrap err: on pflag.ErrHelp, cobra would print the program's help.
 		return watch{}, errors.New(err.Error())

@@ -22,3 +22,9 @@ func ReadPassword(path string) (string, error) {
 // Secret returns a credential without the line breaks that end a file or a Kubernetes Secret. It may contain anything
 // else.
 func Secret(s string) string { return strings.TrimRight(s, "\r\n") }
+
+// IsPadded reports whether a password has spaces or a pair of quotes around it, which its owner may not know about.
+func IsPadded(password string) bool {
+	bare, err := Value(password)
+	return Trim(password) != password || err == nil && bare != password
+}

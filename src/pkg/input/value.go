@@ -76,9 +76,9 @@ func Integer(s string) string {
 // comment matches from a # that starts a word or has a space after it: systemd reads NAME="value" # text as value# text.
 var comment = regexp.MustCompile(`(?m)(^|[ \t]+)#.*|#.*[ \t].*`)
 
-// CutComments returns the value of a variable without trailing comments. A shell drops them from a file of variables,
+// cutComments returns the value of a variable without trailing comments. A shell drops them from a file of variables,
 // but systemd, Docker and Kubernetes keep them in the value. Do not use it on a credential.
-func CutComments(s string) (value string, found bool) {
+func cutComments(s string) (value string, found bool) {
 	s = Trim(s)
 	value = comment.ReplaceAllString(s, "")
 	return value, value != s
@@ -86,9 +86,6 @@ func CutComments(s string) (value string, found bool) {
 
 // placeholder needs three letters between percent signs, because a URL escapes a byte with two.
 var placeholder = regexp.MustCompile(`\$[({A-Za-z_]|\{\{|%[A-Za-z_]{3,}%`)
-
-// HasPlaceholder reports whether a value holds a variable that a shell, a template or Windows should have expanded.
-func HasPlaceholder(s string) bool { return placeholder.MatchString(s) }
 
 // List splits a list at commas and line breaks. Quotes may enclose the whole list, an item, or the part of an item
 // after =. Brackets may enclose the whole list. Leading and trailing commas are ignored. An empty item between two

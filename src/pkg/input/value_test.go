@@ -107,7 +107,7 @@ func TestInteger(t *testing.T) {
 	}
 }
 
-func TestCutComments(t *testing.T) {
+func TestComments(t *testing.T) {
 	for in, want := range map[string]string{
 		"/a  # main site": "/a",
 		"/a\t#main":       "/a",
@@ -118,18 +118,21 @@ func TestCutComments(t *testing.T) {
 		"/nas/#backup":    "/nas/#backup",
 		"/my disk/c#":     "/my disk/c#",
 	} {
-		if got, found := input.CutComments(in + "\r\n"); got != want || found != (in != want) {
-			t.Errorf("%q: got %q, %v", in, got, found)
+		if got, _, err := input.AsWord.Read(in + "\r\n"); got != want || err != nil {
+			t.Errorf("%q: got %q, %v", in, got, err)
+		}
+		if got, doubts, _ := input.AsText.Read(in + "\r\n"); got != in || (len(doubts) > 0) != (in != want) {
+			t.Errorf("%q as text: got %q, %v", in, got, doubts)
 		}
 	}
 }
 
-func TestHasPlaceholder(t *testing.T) {
+func TestPlaceholders(t *testing.T) {
 	for in, want := range map[string]bool{
 		"$HOME/a": true, "/a/${B}": true, "$(POD)": true, "{{ dir }}": true, `%DATA%\a`: true,
 		`\\host\c$\a`: false, "s3://b/%EC%84%9C": false, "100%": false,
 	} {
-		if got := input.HasPlaceholder(in); got != want {
+		if _, got, _ := input.AsText.Read(in); (len(got) > 0) != want {
 			t.Errorf("%q: got %v", in, got)
 		}
 	}

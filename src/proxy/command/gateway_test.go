@@ -63,7 +63,7 @@ func TestGatewayMistakes(t *testing.T) {
 		"--trusted-ca-file: ":                              "gateway start --trusted-ca-file=" + empty,
 		"--listen-addr: listen tcp":                        "gateway start --listen-addr=" + taken.Addr().String(),
 		"endpoint " + free + " points to this gateway":     "gateway start --listen-addr=" + free + " --endpoints=" + free, // CVE-2020-15114
-		"missing unit in duration":                         "gateway start --retry-delay=123",
+		"needs a unit":                                     "gateway start --retry-delay=123",
 		"Run 'quoin-proxy gateway start --help' for usage": "gateway start --no-such-flag",
 	} {
 		var stderr bytes.Buffer

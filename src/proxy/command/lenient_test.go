@@ -190,3 +190,18 @@ func TestStopDuringAStartThatWaits(t *testing.T) {
 		t.Error("it did not stop")
 	}
 }
+
+func TestValuesFromAFileOfVariables(t *testing.T) {
+	t.Parallel()
+	member := kit.StartMember(t, nil).ClientAddrs()[0].String()
+	address, _ := startProxy(t, "grpc-proxy",
+		"--endpoints=\""+member+"\" # main site\r", "--debug=no\r", "--max-send-bytes=1e6", "--namespace='a' ")
+	proxy, ctx := connectTo(t, address)
+	if _, err := proxy.Put(ctx, "k", "v"); err != nil {
+		t.Fatal(err)
+	}
+	direct, ctx := connectTo(t, member)
+	if r, err := direct.Get(ctx, "'a' k"); err != nil || r.Count != 1 {
+		t.Errorf("the namespace was not used as given: %v, %v", r, err)
+	}
+}

@@ -17,6 +17,8 @@ import (
 
 	"quoin.dev/api/version"
 	"quoin.dev/pkg/errwriter"
+	"quoin.dev/pkg/input"
+	"quoin.dev/pkg/input/inputflag"
 	"quoin.dev/proxy/internal/stopsignal"
 )
 
@@ -42,6 +44,7 @@ func Run(ctx context.Context, p Process) int {
 	p.Stdout = out
 	a := &app{Process: p, ctx: ctx}
 	root := a.rootCommand()
+	inputflag.Each(root, a.flagReader().Wrap)
 	root.SetArgs(p.Args)
 	root.SetOut(p.Stdout)
 	root.SetErr(p.Stderr)
@@ -57,6 +60,21 @@ func Run(ctx context.Context, p Process) int {
 		fmt.Fprintf(p.Stderr, "Run '%s --help' for usage.\n", cmd.CommandPath())
 	}
 	return 1
+}
+
+// flagReader reads flags as a member does. Key prefixes are used as given, since another prefix would hide the keys.
+func (a *app) flagReader() inputflag.Reader {
+	return inputflag.Reader{
+		Syntax: map[string]input.Syntax{
+			"endpoints": input.AsAddresses, "user": input.AsUser,
+			"namespace": input.AsKey, "prefix": input.AsKey,
+			"resolver-prefix": input.AsKey, "experimental-leasing-prefix": input.AsKey,
+		},
+		OnDoubt: func(flag string, doubt input.Doubt) error {
+			a.logger(false).Warn("value is used as given", zap.String("setting", flag), zap.String("reason", string(doubt)))
+			return nil
+		},
+	}
 }
 
 // usageError is a mistake in the command line.

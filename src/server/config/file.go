@@ -38,7 +38,7 @@ func parseDocument(path string, raw []byte) (*Config, error) {
 		return nil, err
 	}
 	registerFileOnly(r.fs, c)
-	makeLenient(r.fs, c)
+	wrapFlags(r.fs, c)
 	c.warn("loaded server configuration, other configuration command line flags and environment variables will be ignored if provided", "path", path)
 	if err := (fileSettings{c, r.fs}).applyAll("", document.Fields, false); err != nil {
 		return nil, c.blameObeyed(err)
@@ -133,7 +133,7 @@ func (s fileSettings) apply(key string, value input.Node, misspelled bool) error
 	err := s.set(f, key, value)
 	if err != nil && ignoredByEtcd(key) {
 		s.tolerateAt(value, err, notUsed)
-		_ = f.Value.(lenientValue).Value.Set(before) // a failed Set clears numbers and booleans, and leaves other types alone
+		_ = f.Value.(flagValue).Value.Set(before) // a failed Set clears numbers and booleans, and leaves other types alone
 		return nil
 	}
 	if err != nil || f.Value.String() != before {
@@ -184,7 +184,7 @@ func unknownTLS(key string) error {
 
 // text converts a YAML value to the syntax of the corresponding flag.
 func (s fileSettings) text(f *flag.Flag, v input.Node) (string, error) {
-	flag := f.Value.(lenientValue)
+	flag := f.Value.(flagValue)
 	switch {
 	case v.Kind == input.Scalar && flag.isDuration():
 		return s.duration(flag, v.Text), nil
@@ -228,8 +228,10 @@ func items(v input.Node, pairs bool) (all []string, err error) {
 
 // duration reads a bare number as nanoseconds, as etcd does in a file. It warns if the value is so small that the unit is probably
 // missing.
-func (s fileSettings) duration(flag lenientValue, text string) string {
-	n, err := strconv.ParseInt(strings.ReplaceAll(flag.normalizeInteger(input.Trim(text)), "_", ""), 10, 64)
+func (s fileSettings) duration(flag flagValue, text string) string {
+	number := input.Integer(input.Trim(text))
+	flag.warnOfOctal(number)
+	n, err := strconv.ParseInt(strings.ReplaceAll(number, "_", ""), 10, 64)
 	if err != nil {
 		return text // has a unit, or is invalid
 	}

@@ -50,7 +50,7 @@ func (t oldTarget) Has(name string) bool {
 func (t oldTarget) Set(s oldsettings.Setting) error {
 	before := *t.Config
 	before.explicit = maps.Clone(t.explicit)
-	value := t.flags.Lookup(s.Name).Value.(lenientValue)
+	value := t.flags.Lookup(s.Name).Value.(flagValue)
 	if s.Source == oldsettings.Key && value.isDuration() {
 		s.Value = fileSettings(t).duration(value, s.Value)
 	}

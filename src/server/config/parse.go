@@ -63,7 +63,7 @@ func ParseFrom(args []string, src Sources) (*Config, error) {
 	c, r := newDefault()
 	var actions actions
 	actions.register(r.fs)
-	makeLenient(r.fs, c)
+	wrapFlags(r.fs, c)
 	if err := c.parseArguments(r.fs, args); err != nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ func (c *Config) Complete(given map[string]bool) error {
 // --config-file, --v2-deprecation and flags without effect. Call Complete after parsing.
 func Flags() (*Config, *flag.FlagSet) {
 	c, r := newDefault()
-	makeLenient(r.fs, c)
+	wrapFlags(r.fs, c)
 	flags := flag.NewFlagSet(r.fs.Name(), flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	r.fs.VisitAll(func(f *flag.Flag) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/audit"
@@ -180,8 +181,10 @@ func (r *report) logFile(flag, out string) {
 // tokens checks the keys of --auth-token.
 func (r *report) tokens() {
 	if path := r.cfg.Security.RootPasswordFile; path != "" {
-		if _, err := rootuser.Read(path); err != nil {
+		if password, err := rootuser.Read(path); err != nil {
 			r.add(Problem, "root-password-file", "", "%v", err)
+		} else if input.IsPadded(password) {
+			r.add(Warning, "root-password-file", "remove them if that is not intended", "%s", input.PaddedCredential)
 		}
 	}
 	o, err := token.Parse(r.cfg.Security.AuthToken)

@@ -1,15 +1,14 @@
 package command
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"quoin.dev/pkg/input"
+	"quoin.dev/pkg/input/inputflag"
 	"quoin.dev/pkg/plain"
 )
 
@@ -54,30 +53,26 @@ func notInEtcd(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// normalizeFlags strips the quotes and spaces that manifests and templates leave around flag values. The server
-// does the same for these flags.
-func (a *app) normalizeFlags(cmd *cobra.Command, _ []string) (err error) {
-	cmd.Flags().Visit(func(f *pflag.Flag) {
-		if f.Value.Type() != "string" || err != nil {
-			return
-		}
-		bare, valueErr := input.Value(f.Value.String())
-		if f.Name == "initial-cluster" {
-			var members []string
-			members, valueErr = input.List(f.Value.String())
-			if slices.Contains(members, "") {
-				plain.Fprintln(cmd.ErrOrStderr(), "Warning: --initial-cluster has an empty item; check that no member is missing")
-			}
-			bare = strings.Join(slices.DeleteFunc(members, func(m string) bool { return m == "" }), ",")
-		}
-		if valueErr != nil {
-			plain.Fprintf(cmd.ErrOrStderr(), "Warning: --%s %s is used as given: %v\n", f.Name, f.Value, valueErr)
-		} else if valueErr = f.Value.Set(bare); valueErr != nil {
-			err = exit(badArguments, fmt.Errorf("--%s %s: %w", f.Name, f.Value, valueErr))
-		}
-	})
+// flagReader reads flags as the server does, so that a restored member gets the name and the URLs that it starts with.
+func (a *app) flagReader() inputflag.Reader {
+	return inputflag.Reader{
+		Syntax: map[string]input.Syntax{"initial-cluster": input.AsList, "initial-advertise-peer-urls": input.AsAddresses},
+		OnDoubt: func(flag string, doubt input.Doubt) error {
+			plain.Fprintf(a.Stderr, "Warning: --%s is used as given: %s\n", flag, doubt)
+			return nil
+		},
+	}
+}
+
+func (a *app) normalizeFlags(cmd *cobra.Command, _ []string) error {
 	a.writeOut = strings.ToLower(a.writeOut)
-	return err
+	f := cmd.Flags().Lookup("initial-cluster")
+	if f == nil || !strings.Contains(f.Value.String(), ",,") {
+		return nil
+	}
+	plain.Fprintln(cmd.ErrOrStderr(), "Warning: --initial-cluster has an empty item; check that no member is missing")
+	members := slices.DeleteFunc(strings.Split(f.Value.String(), ","), func(m string) bool { return m == "" })
+	return f.Value.Set(strings.Join(members, ","))
 }
 
 // examples prefixes each example line with the program name.

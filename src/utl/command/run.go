@@ -16,6 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/pkg/errwriter"
+	"quoin.dev/pkg/input/inputflag"
 	"quoin.dev/pkg/plain"
 	"quoin.dev/pkg/vfs"
 	"quoin.dev/utl/printer"
@@ -49,6 +50,7 @@ func Run(ctx context.Context, p Process) int {
 	p.Stdout = out
 	a := &app{Process: p, ctx: ctx, logger: newLogger(p.Stderr)}
 	root := a.rootCommand()
+	inputflag.Each(root, a.flagReader().Wrap)
 	root.SetArgs(p.Args)
 	root.SetOut(p.Stdout)
 	root.SetErr(p.Stderr)

@@ -58,7 +58,10 @@ func (k Keeper) Run(ctx context.Context) {
 	for failures := 0; ; {
 		password, err := Read(k.Path)
 		if err == nil && password != applied {
-			err = k.apply(ctx, password)
+			if err = k.apply(ctx, password); err == nil && input.IsPadded(password) {
+				k.Logger.Warn("quotes or spaces around a credential are treated as part of it",
+					zap.String("setting", "root-password-file"))
+			}
 		}
 		if err == nil {
 			applied, failures = password, 0

@@ -296,3 +296,13 @@ func TestFileInAnotherEncodingDoesNotLockRootOut(t *testing.T) {
 		w.Expect(m.login("p\u00e4")).To(Succeed())
 	})
 }
+
+func TestSpacesAroundThePasswordAreKeptAndReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, m := NewWithT(t), newMember(t)
+		m.write("first  ")
+		w.Expect(m.start()).To(ContainElement(ContainSubstring("spaces around a credential")))
+		w.Expect(m.login("first  ")).To(Succeed())
+		w.Expect(m.after(time.Minute)).To(BeEmpty())
+	})
+}

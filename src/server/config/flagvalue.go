@@ -13,9 +13,9 @@ import (
 	"quoin.dev/server/internal/legacy/oldsettings"
 )
 
-// lenientValue wraps a flag value to accept input as people, shells and templates write it, whether it comes from arguments,
-// variables or a file. Its errors show the expected format.
-type lenientValue struct {
+// A flagValue is a flag of a member. It reads its value with an input.Syntax, whether that comes from an argument, a
+// variable or a file, and adds what only a member has: the old names, and errors that show the expected format.
+type flagValue struct {
 	flag.Value
 	name     string
 	flags    *flag.FlagSet // all flags
@@ -25,17 +25,17 @@ type lenientValue struct {
 // verbatim lists the flags whose values keep surrounding quotes and spaces.
 var verbatim = []string{"discovery-user", "discovery-password", "discovery-auth-token"}
 
-// makeLenient wraps each flag in a lenientValue, unless it is already wrapped.
-func makeLenient(fs *flag.FlagSet, c *Config) {
+// wrapFlags wraps each flag in a flagValue, unless it is already wrapped.
+func wrapFlags(fs *flag.FlagSet, c *Config) {
 	fs.VisitAll(func(f *flag.Flag) {
-		if _, done := f.Value.(lenientValue); !done {
-			f.Value = lenientValue{f.Value, f.Name, fs, c}
+		if _, done := f.Value.(flagValue); !done {
+			f.Value = flagValue{f.Value, f.Name, fs, c}
 		}
 	})
 }
 
 // Set implements flag.Value.
-func (v lenientValue) Set(s string) error {
+func (v flagValue) Set(s string) error {
 	text, err := v.read(s)
 	if err != nil && !v.isText() {
 		return err
@@ -64,7 +64,7 @@ func (v lenientValue) Set(s string) error {
 	return nil
 }
 
-func (v lenientValue) tolerate(given string, err error, effect string) {
+func (v flagValue) tolerate(given string, err error, effect string) {
 	if slices.Contains(verbatim, v.name) {
 		given = "***"
 	}
@@ -72,7 +72,7 @@ func (v lenientValue) tolerate(given string, err error, effect string) {
 }
 
 // Get implements flag.Getter. It returns nil if the wrapped value is not a Getter.
-func (v lenientValue) Get() any {
+func (v flagValue) Get() any {
 	if getter, ok := v.Value.(flag.Getter); ok {
 		return getter.Get()
 	}
@@ -80,99 +80,107 @@ func (v lenientValue) Get() any {
 }
 
 // IsBoolFlag tells the flag package whether the value may be omitted.
-func (v lenientValue) IsBoolFlag() bool {
+func (v flagValue) IsBoolFlag() bool {
 	b, ok := v.Value.(interface{ IsBoolFlag() bool })
 	return ok && b.IsBoolFlag()
 }
 
-// read strips quotes and whitespace around the value, and warns if they may have been intended.
-func (v lenientValue) read(s string) (string, error) {
+// read returns the text to parse, and warns about what may not have been intended.
+func (v flagValue) read(s string) (string, error) {
 	if name, _, _ := strings.Cut(strings.TrimLeft(s, "-"), "="); strings.HasPrefix(s, "-") && v.flags.Lookup(name) != nil {
 		return "", fmt.Errorf("missing value: the next argument is a flag; use --%s=VALUE", v.name)
 	}
-	if slices.Contains(verbatim, v.name) {
-		text := input.Secret(s)
-		if plain, err := input.Value(text); err != nil || plain != text {
+	syntax := v.syntax()
+	text, doubts, err := syntax.Read(s)
+	if v.isPath() && strings.HasSuffix(text, ",") {
+		doubts = append(doubts, input.LiteralPath)
+	}
+	for _, doubt := range doubts { // etcd starts with each of these
+		if syntax == input.AsPassword {
 			v.settings.warn("quotes or spaces around a credential are treated as part of it", "setting", v.name)
+		} else {
+			v.settings.warn("value is used as given", "setting", v.name, "given", s, "reason", string(doubt))
 		}
-		return text, nil
 	}
-	if _, found := input.CutComments(s); found { // etcd starts with it
-		v.settings.warn("inline comment is treated as part of the value; move it to its own line", "setting", v.name, "given", s)
-	}
-	if input.HasPlaceholder(s) {
-		v.settings.warn("value contains an unexpanded variable or template", "setting", v.name, "given", s)
-	}
-	if v.isList() {
-		return v.readList(s)
-	}
-	text, err := input.Value(s)
 	if err != nil {
 		return "", err
 	}
-	if v.needsValue() {
-		text = strings.TrimRight(text, ",; ")
-	}
-	if v.isInteger() {
-		return v.normalizeInteger(text), nil
-	}
-	if _, isBool := v.Get().(bool); isBool {
-		if on, err := input.Bool(text); err == nil {
-			return strconv.FormatBool(on), nil
+	switch syntax {
+	case input.AsList, input.AsAddresses:
+		return v.checkList(s, text), nil
+	case input.AsInteger:
+		v.warnOfOctal(text)
+	case input.AsText:
+		if text != input.Trim(s) || v.isPath() && text != strings.TrimRight(s, "\r\n") {
+			v.settings.warn("ignoring quotes or spaces around a value", "setting", v.name, "given", s, "used", text)
 		}
-	}
-	if trimmed := input.Trim(s); text != trimmed || v.isPath() && text != strings.TrimRight(s, "\r\n") {
-		v.settings.warn("ignoring quotes or spaces around a value", "setting", v.name, "given", s, "used", text)
-	}
-	if v.isPath() && (strings.HasPrefix(text, "~/") || strings.HasSuffix(text, ",")) {
-		v.settings.warn("path is used literally, including the leading ~ or trailing comma", "setting", v.name, "path", text)
 	}
 	return text, nil
 }
 
-// readList normalizes a list so that only commas separate its items.
-func (v lenientValue) readList(s string) (string, error) {
-	items, err := input.List(s)
-	if err != nil {
-		return "", err
+func (v flagValue) syntax() input.Syntax {
+	_, isBool := v.Get().(bool)
+	_, isURLs := v.Value.(urlList)
+	switch {
+	case slices.Contains(verbatim, v.name):
+		return input.AsPassword
+	case isURLs:
+		return input.AsAddresses
+	case v.isList():
+		return input.AsList
+	case v.isInteger():
+		return input.AsInteger
+	case isBool:
+		return input.AsBool
+	case v.needsValue():
+		return input.AsWord
 	}
+	return input.AsText
+}
+
+// checkList warns about odd items, and returns the list without empty ones.
+func (v flagValue) checkList(given, list string) string {
+	if list == "" {
+		return ""
+	}
+	items := strings.Split(list, ",")
 	// An empty item may come from an unset variable, and could mean that a member is missing.
 	if i := slices.Index(items, ""); i >= 0 && v.name != "discovery-endpoints" { // Validate rejects that with etcd's message
-		v.tolerate(s, fmt.Errorf("list item %d is empty; remove the extra comma or add the missing item", i+1), "empty items are ignored")
+		err := fmt.Errorf("list item %d is empty; remove the extra comma or add the missing item", i+1)
+		v.tolerate(given, err, "empty items are ignored")
 		items = slices.DeleteFunc(items, func(item string) bool { return item == "" })
 	}
-	isSpaced := func(item string) bool { return strings.ContainsAny(item, " ;") }
-	if _, ofNames := v.Value.(stringList); ofNames && v.name != "cipher-suites" && slices.ContainsFunc(items, isSpaced) {
-		v.settings.warn("list item contains a space or semicolon; separate items with commas", "setting", v.name, "given", s)
+	if _, ofNames := v.Value.(stringList); ofNames && v.name != "cipher-suites" && strings.ContainsAny(list, " ;") {
+		v.settings.warn("list item contains a space or semicolon; separate items with commas", "setting", v.name, "given", given)
 	}
-	return strings.Join(items, ","), nil
+	return strings.Join(items, ",")
 }
 
 // isText reports whether the flag's type can hold any string.
-func (v lenientValue) isText() bool {
+func (v flagValue) isText() bool {
 	_, isString := v.Get().(string)
 	_, isStrings := v.Value.(stringList)
 	return isString || isStrings
 }
 
-func (v lenientValue) isPath() bool {
+func (v flagValue) isPath() bool {
 	return strings.HasSuffix(v.name, "-dir") || strings.HasSuffix(v.name, "-file")
 }
 
 // needsValue reports whether the empty string is invalid for the flag's type.
-func (v lenientValue) needsValue() bool {
+func (v flagValue) needsValue() bool {
 	_, isBool := v.Get().(bool)
 	_, isChoice := v.Value.(choice)
 	_, isStage := v.Value.(v2Stage)
 	return isBool || isChoice || isStage || v.isDuration() || v.isInteger()
 }
 
-func (v lenientValue) isDuration() bool {
+func (v flagValue) isDuration() bool {
 	_, is := v.Get().(time.Duration)
 	return is
 }
 
-func (v lenientValue) isInteger() bool {
+func (v flagValue) isInteger() bool {
 	switch v.Value.(type) {
 	case *millis, *seconds, *uint32Value:
 		return true
@@ -186,15 +194,14 @@ func (v lenientValue) isInteger() bool {
 
 var octalForm = regexp.MustCompile(`^0[0-7]+$`)
 
-// normalizeInteger is input.Integer with a warning about 0100, which Go and YAML read as 64.
-func (v lenientValue) normalizeInteger(text string) string {
+// warnOfOctal warns about 0100, which Go and YAML read as 64.
+func (v flagValue) warnOfOctal(text string) {
 	if octalForm.MatchString(text) {
 		v.settings.warn("number with a leading 0 is parsed as octal", "setting", v.name, "given", text)
 	}
-	return input.Integer(text)
 }
 
-func (v lenientValue) isList() bool {
+func (v flagValue) isList() bool {
 	switch v.Value.(type) {
 	case urlList, stringList, *originList, *Features:
 		return true
@@ -203,13 +210,13 @@ func (v lenientValue) isList() bool {
 }
 
 // isPairList reports whether the flag is a list of NAME=VALUE.
-func (v lenientValue) isPairList() bool {
+func (v flagValue) isPairList() bool {
 	_, ofGates := v.Value.(*Features)
 	return ofGates || v.name == "initial-cluster"
 }
 
 // explain adds the expected format to an error that lacks it.
-func (v lenientValue) explain(text string, err error) error {
+func (v flagValue) explain(text string, err error) error {
 	if strings.Contains(err.Error(), "out of range") {
 		return err
 	}
@@ -232,7 +239,7 @@ const (
 )
 
 // form describes the expected format. Where possible, it suggests the value that the user probably meant.
-func (v lenientValue) form(text string) string {
+func (v flagValue) form(text string) string {
 	d, durationErr := time.ParseDuration(text)
 	switch v.Value.(type) {
 	case *millis:
