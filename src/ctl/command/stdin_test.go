@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"google.golang.org/grpc"
+
+	pb "quoin.dev/api/etcdserverpb"
 )
 
 func TestLimitsOfStdin(t *testing.T) {
@@ -33,6 +35,32 @@ func TestLimitsOfStdin(t *testing.T) {
 		wantSent := c.refusal == ""
 		if (r.code == 0) != wantSent || (len(s.asked()) > 0) != wantSent || !strings.Contains(r.stderr, c.refusal) {
 			t.Errorf("%s: exit code %d, %.200s", name, r.code, r.stderr)
+		}
+	}
+}
+
+func TestLimitOfWatches(t *testing.T) {
+	const refusal = "more than 16384 watches"
+	long := "watch " + strings.Repeat("k", 1<<20-len("watch ")) + "\n"
+	for _, c := range []struct {
+		stdin, flag string
+		watches     int
+		want        string
+	}{
+		{stdin: strings.Repeat("watch k\n", 16385), watches: 16384, want: refusal},
+		{stdin: strings.Repeat(long, 9), watches: 8, want: refusal},
+		{stdin: strings.Repeat(long, 9), flag: "--max-request-bytes=3000000", watches: 9, want: "EOF"},
+	} {
+		s := startServer(t)
+		r := s.run(c.stdin, strings.Fields("watch -i "+c.flag)...)
+		got := 0
+		for _, request := range s.asked() {
+			if _, ok := request.(*pb.WatchRequest); ok {
+				got++
+			}
+		}
+		if got != c.watches || !strings.Contains(r.stderr, c.want) {
+			t.Errorf("started %d watches, want %d and %q: %.200s", got, c.watches, c.want, r.stderr)
 		}
 	}
 }

@@ -36,13 +36,16 @@ func (a *app) watchInteractive(cmd *cobra.Command) error {
 	return err
 }
 
+// minWatchBytes is what a watch counts toward the limit of stdin, since it holds far more memory than its line.
+const minWatchBytes = 512
+
 // watchSession holds the state of `watch --interactive`.
 type watchSession struct {
-	app      *app
-	client   *client.Client
-	started  bool // at least one watch was started
-	watching sync.WaitGroup
-	done     chan error // receives the error that ends the session
+	app       *app
+	client    *client.Client
+	heldBytes int64 // what the started watches count toward the limit of stdin
+	watching  sync.WaitGroup
+	done      chan error // receives the error that ends the session
 
 	mu  sync.Mutex // guards out and stderr, so that concurrent output does not interleave
 	out printer.Printer
@@ -85,7 +88,7 @@ func (s *watchSession) do(ctx context.Context, line string) error {
 	case words[0] == "watch":
 		return s.watch(ctx, line, words[1:])
 	case words[0] == "progress":
-		if !s.started {
+		if s.heldBytes == 0 {
 			return nil // without a watch there is no progress to report, which is not an error
 		}
 		if err := s.client.RequestProgress(ctx); err != nil {
@@ -112,7 +115,11 @@ func (s *watchSession) watch(ctx context.Context, line string, words []string) e
 	if err != nil {
 		return exit(badArguments, err)
 	}
-	s.started = true
+	s.heldBytes += max(int64(len(line)), minWatchBytes)
+	if limit := s.app.stdinLimit().Bytes; s.heldBytes > limit {
+		return exit(invalidInput, fmt.Errorf("more than %d watches, or more than %d MiB of watch requests; "+
+			"watch a prefix instead, or raise --max-request-bytes", limit/minWatchBytes, limit>>20))
+	}
 	changes, err := s.app.startWatch(ctx, s.client, w)
 	if err != nil {
 		return failed(err)
