@@ -23,9 +23,11 @@ var library = []string{
 
 // unreleasedAPI lists the public packages that were added since the latest release. Their names become a promise with the next one.
 var unreleasedAPI = []string{
-	"quoin.dev/server/overload", // the proxy module imports it
-	"quoin.dev/pkg/plain",       // three modules share it, so it cannot be internal
-	"quoin.dev/pkg/scrape",      // likewise
+	"quoin.dev/pkg/input",           // all programs share it
+	"quoin.dev/pkg/input/inputflag", // the tools share it
+	"quoin.dev/server/overload",     // the proxy module imports it
+	"quoin.dev/pkg/plain",           // three modules share it, so it cannot be internal
+	"quoin.dev/pkg/scrape",          // likewise
 }
 
 // named returns the lines of tools/apinames, each behind the path of its package.

@@ -9,8 +9,10 @@ import (
 	"math"
 	"strconv"
 	"time"
+	"unicode/utf8"
 
 	"quoin.dev/client"
+	"quoin.dev/pkg/input"
 	"quoin.dev/storage/v2layout"
 )
 
@@ -20,17 +22,21 @@ type Loaded struct {
 	Created, Existing, Expired int
 }
 
+// recordLimit leaves room for the escapes of JSON around the largest values that members accept.
+var recordLimit = input.Limit{What: "one exported key", Bytes: 32 << 20}
+
 // Load creates the files and directories of an old store from the JSON lines that quoinutl exports. It leaves existing nodes
 // unchanged, so it is safe to rerun after a failure and while clients use the new store.
 func (s *Store) Load(ctx context.Context, in io.Reader) (Loaded, error) {
 	var l Loaded
 	over := "" // a directory that has expired
-	for lines := json.NewDecoder(in); ; {
-		var e v2layout.Exported
-		if err := lines.Decode(&e); errors.Is(err, io.EOF) {
+	record := recordLimit.Reader(in)
+	for lines := json.NewDecoder(record); ; record.Reset() {
+		e, err := readRecord(lines)
+		if errors.Is(err, io.EOF) {
 			return l, nil
 		} else if err != nil {
-			return l, err
+			return l, fmt.Errorf("record %d: %w", l.Created+l.Existing+l.Expired+1, err)
 		}
 		r := Request{Path: e.Path, Action: Create, Dir: e.Dir, Value: e.Value}
 		if e.Expiration != nil {
@@ -51,6 +57,18 @@ func (s *Store) Load(ctx context.Context, in io.Reader) (Loaded, error) {
 			return l, fmt.Errorf("%s: %w", e.Path, err)
 		}
 	}
+}
+
+func readRecord(lines *json.Decoder) (e v2layout.Exported, err error) {
+	var record json.RawMessage
+	if err := lines.Decode(&record); err != nil {
+		return e, err
+	}
+	if !utf8.Valid(record) { // encoding/json would replace those bytes
+		return e, errors.New("it is not UTF-8; save the file as UTF-8")
+	}
+	err = json.Unmarshal(record, &e)
+	return e, err
 }
 
 // loadTimeout bounds loading one key.

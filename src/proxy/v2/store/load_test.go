@@ -37,3 +37,20 @@ func TestLoad(t *testing.T) {
 		t.Error("loaded half a line")
 	}
 }
+
+func TestLoadRefusesWhatItCannotRead(t *testing.T) {
+	s := open(t)
+	const expired = `{"key":"/a","expiration":"2020-05-08T23:12:31Z"}`
+	largest := strings.Repeat(" ", 32<<20-len(expired)) + expired
+	if got, err := s.Load(within(t), strings.NewReader(largest+expired)); err != nil || got.Expired != 2 {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	for file, want := range map[string]string{
+		" " + largest:                      "record 1: larger than 32 MiB",
+		expired + "{\"key\":\"/caf\xe9\"}": "record 2: it is not UTF-8",
+	} {
+		if _, err := s.Load(within(t), strings.NewReader(file)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}

@@ -2,13 +2,13 @@ package autocluster
 
 import (
 	"fmt"
-	"io"
-	"os"
 	"strconv"
 	"strings"
 	"sync"
 
 	"go.uber.org/zap"
+
+	"quoin.dev/pkg/input"
 )
 
 // maxSizeFileBytes bounds the read of a file that should hold one number.
@@ -46,16 +46,11 @@ func (f *sizeFile) read() int {
 
 // ReadSize reads --cluster-size-file. listed is the number of members in --initial-cluster.
 func ReadSize(path string, listed int) (int, error) {
-	f, err := os.Open(path)
+	data, err := input.Limit{What: "a cluster size", Bytes: maxSizeFileBytes}.ReadText(path)
 	if err != nil {
 		return 0, err
 	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxSizeFileBytes))
-	if err != nil {
-		return 0, err
-	}
-	text := strings.TrimSpace(strings.TrimPrefix(string(data), "\uFEFF"))
+	text := strings.TrimSpace(string(data))
 	size, err := strconv.Atoi(text)
 	if err != nil || size < 0 || size > listed {
 		return 0, fmt.Errorf("%s must hold a number from 0 to %d, the number of members in --initial-cluster, but holds %q", path, listed, text)
