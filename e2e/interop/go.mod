@@ -22,6 +22,7 @@ require (
 	github.com/HdrHistogram/hdrhistogram-go v1.2.0 // indirect
 	github.com/coder/websocket v1.8.17 // indirect
 	github.com/go-logfmt/logfmt v0.5.1 // indirect
+	github.com/google/btree v1.1.3 // indirect
 	github.com/planetscale/vtprotobuf v0.6.1-0.20240319094008-0393e58bdf10 // indirect
 	go.etcd.io/etcd/v3 v3.7.3 // indirect
 	go.yaml.in/yaml/v3 v3.0.6 // indirect
