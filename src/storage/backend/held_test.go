@@ -4,6 +4,7 @@ package backend
 
 import (
 	"io"
+	"runtime"
 	"sync/atomic"
 	"testing"
 
@@ -84,4 +85,33 @@ func TestSnapshotMayNotGrowTheFileOnAFullDisk(t *testing.T) {
 			return err
 		}, "20s").Should(gomega.MatchError(errNoSpace))
 	}
+}
+
+// bbolt closes a replaced file under a lock that every rollback takes, and waits there for the last reader.
+func TestHungSnapshotOfAReplacedFileBlocksNoOther(t *testing.T) {
+	w, transfers := gomega.NewWithT(t), new(Transfers)
+	b := open(t, Options{Transfers: transfers})
+	var readers [2]*Snapshot
+	for i := range int64(len(readers)) {
+		putRows(b, 1000*i+1, 1000*i+1000)
+		s, err := b.Snapshot()
+		check(t, err)
+		defer s.Close()
+		readers[i] = s
+	}
+	_, _, err := b.Defragment(t.Context())
+	check(t, err)
+	w.Eventually(func() string {
+		stacks := make([]byte, 1<<20)
+		return string(stacks[:runtime.Stack(stacks, true)])
+	}, "20s").Should(gomega.ContainSubstring("bbolt.(*DB).Close"))
+
+	held, released := transfers.Held(), make(chan struct{})
+	go func() {
+		_ = readers[0].Close()
+		held[0].Release()
+		close(released)
+	}()
+	w.Eventually(released, "10s").Should(gomega.BeClosed())
+	w.Expect(io.Copy(io.Discard, readers[1])).Error().To(gomega.MatchError(ErrSpaceNeeded))
 }

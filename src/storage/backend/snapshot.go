@@ -194,12 +194,12 @@ func (s *Snapshot) uncount() {
 	}
 }
 
-// free releases the pinned pages. The caller holds mu.
+// free releases the pinned pages. The caller holds mu, and must not wait: in a replaced file, a rollback ends only after the last reader.
 func (s *Snapshot) free() {
 	if s.tx == nil {
 		return
 	}
-	s.tx.release()
+	s.tx.releaseWithoutWaiting()
 	s.tx = nil
 	s.b.mu.Lock()
 	delete(s.b.snapshots, s)
@@ -231,7 +231,7 @@ func (s *Snapshot) spill() {
 	pages.refs.Add(1) // keeps the pages pinned across a concurrent Close
 	s.mu.Unlock()
 	spillFile, err := s.copyRest(pages.pages, from, downloads)
-	pages.release()
+	pages.releaseWithoutWaiting()
 	if err = s.b.checked(err); err != nil && damage.As(err) == nil {
 		err = fmt.Errorf("the snapshot of %s is being read slowly, and buffering the rest on disk failed: %w; "+
 			"free up disk space, or use a faster connection", s.b.o.Path, err)
