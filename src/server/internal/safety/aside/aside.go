@@ -209,10 +209,10 @@ func (s *Store) MakeRoom(bytes int64) error {
 	return nil
 }
 
-// Dispensable lists the files of finished repairs that are not held, oldest first.
+// Dispensable lists the files of finished repairs, oldest first, except outvoted data that awaits an operator.
 func (s *Store) Dispensable() (list []reserve.File) {
 	for _, set := range s.sets() {
-		if paths, bytes := set.files(); len(paths) > 0 && set.finished() && !set.held {
+		if paths, bytes := set.files(); len(paths) > 0 && set.finished() && !set.unacknowledged {
 			release := func() error {
 				s.settling.Lock()
 				defer s.settling.Unlock()

@@ -101,3 +101,12 @@ func TestFailedAcknowledgementIsReported(t *testing.T) {
 	w.Expect(dirs).To(HaveExactElements(filepath.Dir(first)))
 	w.Expect(s.Unacknowledged()).To(HaveExactElements(HaveField("Dir", filepath.Dir(second))))
 }
+
+func TestUnacknowledgedOutvotedFilesAreNeverDispensable(t *testing.T) {
+	w, s := NewWithT(t), New(vfs.OS(), t.TempDir(), 1, zap.NewNop())
+	for range maxHeld + 1 {
+		outvote(w, s)
+	}
+	w.Expect(s.Unacknowledged()).To(HaveEach(HaveField("Bytes", int64(100))))
+	w.Expect(s.Dispensable()).To(BeEmpty())
+}
