@@ -107,3 +107,63 @@ func TestReaderFreesSpaceForWhatItReads(t *testing.T) {
 		w.Expect(v.left).To(ConsistOf("b", "c"))
 	})
 }
+
+func TestSpaceThatShowsLateIsNotFreedTwice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, v := NewWithT(t), newVolume()
+		v.delay = 5 * time.Second
+		for !v.Require(dir, 110) {
+			time.Sleep(time.Second)
+		}
+		w.Expect(v.left).To(ConsistOf("b", "c"))
+
+		v.free.Store(10)
+		v.Require(dir, 110)
+		w.Expect(v.left).To(ConsistOf("c"), "the first file's space has shown, and is used up")
+	})
+}
+
+func TestSpaceThatNeverShowsIsNotAwaitedForever(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, v := NewWithT(t), newVolume()
+		v.delay = time.Hour
+		v.Require(dir, 110)
+		time.Sleep(time.Minute)
+		v.Require(dir, 110)
+		w.Expect(v.left).To(ConsistOf("c"))
+	})
+}
+
+func TestLowVolumeWithNothingToReleaseDelaysNoWrite(t *testing.T) {
+	for _, left := range [][]string{nil, {"a"}} {
+		synctest.Test(t, func(t *testing.T) {
+			w, v := NewWithT(t), newVolume()
+			v.left, v.stuck = left, "a"
+			scans := 0
+			v.Files = func() []File {
+				scans++
+				return v.files()
+			}
+			begun := time.Now()
+			for range 100 {
+				w.Expect(v.Require(dir, 110)).To(BeFalse())
+			}
+			w.Expect(scans).To(Equal(1))
+			w.Expect(time.Since(begun)).To(BeNumerically("<=", settleInterval))
+
+			time.Sleep(time.Second)
+			v.left = append(v.left, "b")
+			w.Expect(v.Require(dir, 110)).To(BeTrue())
+		})
+	}
+}
+
+func TestReaderChecksTheVolumeOnceForManyReads(t *testing.T) {
+	w, v, checks := NewWithT(t), newVolume(), 0
+	v.FreeBytes = func(string) (int64, error) {
+		checks++
+		return 10, nil
+	}
+	w.Expect(io.Copy(io.Discard, v.Reader(strings.NewReader(strings.Repeat("x", 4<<20)), dir, 10))).To(BeEquivalentTo(4 << 20))
+	w.Expect(checks).To(BeNumerically("~", 4, 1))
+}
