@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -54,6 +56,72 @@ func TestTwoEndpointsAndAPassword(t *testing.T) {
 			})
 		}
 	}
+}
+
+// TestTwoEndpointsAndAConditionAtRunTime is the same for a member that the client already uses when it stops accepting clients.
+func TestTwoEndpointsAndAConditionAtRunTime(t *testing.T) {
+	t.Parallel()
+	for condition, cause := range map[string]func(*cluster, *lab.Member){
+		"repairing": (*cluster).loseDatabase, "diverged": (*cluster).rollBackOthers,
+	} {
+		t.Run(condition, func(t *testing.T) {
+			t.Parallel()
+			c := start(t, options{password: true})
+			bad := c.follower()
+			good := c.others(bad)[0]
+			before := connect(t, good, bad)
+			must(t, useStreams(within(t, 10*time.Second), before, "healthy"))
+			cause(c, bad)
+			testwait.For(t, "the member has noticed", func() bool {
+				_, metrics := fetch(bad, "/metrics")
+				_, checks := fetch(bad, "/readyz?verbose")
+				return strings.Contains(checks, "repair") || strings.Contains(metrics, `quoin_unready{reason="diverged"} 1`)
+			})
+			for i, cl := range []*countingClient{before, connect(t, good, bad)} {
+				for j := range 5 {
+					if err := useStreams(within(t, 10*time.Second), cl, fmt.Sprint("watched", j)); err != nil {
+						t.Errorf("client %d, round %d: %v", i, j, err)
+					}
+				}
+			}
+			if ready(bad) {
+				t.Error("the condition has ended too early")
+			}
+		})
+	}
+}
+
+// loseDatabase also isolates m, so that no repair succeeds.
+func (c *cluster) loseDatabase(m *lab.Member) {
+	c.isolate(m)
+	must(c.t, os.Remove(filepath.Join(m.Dir, "member", "snap", "db")))
+}
+
+// rollBackOthers gives the other members another history, while m keeps running.
+func (c *cluster) rollBackOthers(m *lab.Member) {
+	t, others := c.t, c.others(m)
+	restart := func(change func(dir string) error) {
+		for _, o := range others {
+			o.Stop(t)
+		}
+		for _, o := range others {
+			must(t, change(o.Dir))
+			must(t, o.Launch(t.Context()))
+		}
+		testwait.For(t, "the others are ready", func() bool { return ready(others[0]) && ready(others[1]) })
+	}
+	write := func(via *lab.Member, count int) {
+		cl := connect(t, via)
+		for range count {
+			must(t, errOf(cl.Put(within(t, 30*time.Second), "history", rand.Text())))
+		}
+	}
+	restart(func(dir string) error { return os.CopyFS(dir+".old", os.DirFS(dir)) })
+	write(m, 10)
+	c.isolate(m)
+	restart(func(dir string) error { return errors.Join(os.RemoveAll(dir), os.Rename(dir+".old", dir)) })
+	write(others[0], 30)
+	c.block(func(_, _ *lab.Member) bool { return false })
 }
 
 // A client with nowhere else to go must not spend its attempts on a member that starts.
