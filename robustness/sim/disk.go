@@ -241,7 +241,7 @@ func (d *disk) releaseLocks() {
 	descriptors, err := os.ReadDir("/proc/self/fd")
 	must(err)
 	for _, entry := range descriptors {
-		if path, err := os.Readlink("/proc/self/fd/" + entry.Name()); err == nil && strings.Contains(path, "/"+filepath.Base(d.dir)+"/") {
+		if path, err := os.Readlink("/proc/self/fd/" + entry.Name()); err == nil && strings.Contains(path+"/", "/"+filepath.Base(d.dir)+"/") {
 			fd, err := strconv.Atoi(entry.Name())
 			must(err)
 			must(syscall.Flock(fd, syscall.LOCK_UN))

@@ -36,7 +36,7 @@ type File interface {
 	Datasync() error
 	// Preallocate makes the file at least size bytes long, reserving the space where the system can; new bytes read as zeros.
 	Preallocate(size int64) error
-	// TryLock takes an exclusive lock that lasts until Close, or returns ErrLocked at once. The file must be open for writing.
+	// TryLock takes an exclusive lock that lasts until Close, or returns ErrLocked at once. A regular file must be open for writing.
 	TryLock() error
 }
 
@@ -65,8 +65,13 @@ func Create(fsys FS, name string, perm fs.FileMode) (File, error) {
 }
 
 // Lock opens name for writing and locks it. The lock lasts until the file is closed.
-func Lock(fsys FS, name string) (File, error) {
-	f, err := fsys.OpenFile(name, os.O_RDWR, 0)
+func Lock(fsys FS, name string) (File, error) { return lock(fsys, name, os.O_RDWR) }
+
+// LockDir is Lock for a directory. It fails on Windows.
+func LockDir(fsys FS, name string) (File, error) { return lock(fsys, name, os.O_RDONLY) }
+
+func lock(fsys FS, name string, flag int) (File, error) {
+	f, err := fsys.OpenFile(name, flag, 0)
 	if err != nil {
 		return nil, err
 	}

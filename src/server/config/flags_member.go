@@ -47,7 +47,7 @@ func registerMember(r *registrar, c *Config) {
 	r.duration(&c.Raft.ReadTimeout, "raft-read-timeout", 5*time.Second, "Read timeout for peer connections; at least 5s.")
 	r.duration(&c.Raft.WriteTimeout, "raft-write-timeout", 5*time.Second, "Write timeout for peer connections; at least 5s.")
 	r.bool(&c.SocketReusePort, "socket-reuse-port", false,
-		"Set SO_REUSEPORT, so that a new process can listen before this one exits. Unsupported on Windows.")
+		"Set SO_REUSEPORT, so that a new process can start before this one exits. Unsupported on Windows.")
 	r.bool(&c.SocketReuseAddress, "socket-reuse-address", false, "Set SO_REUSEADDR on listeners. It is always set, except on Windows.")
 	r.bool(&c.MemoryMlock, "memory-mlock", false, "Lock the database file in memory. It must fit within RLIMIT_MEMLOCK. Unsupported on Windows.")
 	r.str(&c.ConfigFile, "config-file", "", "YAML or JSON configuration file. If set, all other flags and environment variables are ignored.")

@@ -44,6 +44,7 @@ type Server struct {
 
 	fs        vfs.FS
 	cfg       *config.Config
+	lock      *member.DirectoryLock // outlasts the listeners, whose socket files a successor replaces
 	inherited *inheritedSockets
 	memory    *memoryListener
 	logger    *zap.Logger
@@ -170,6 +171,7 @@ func StartWith(cfg *config.Config, o Options) (*Server, error) {
 		s.stopTracing()
 		s.loops.Wait()
 		s.audits.Close()
+		s.lock.Release()
 		return nil, err
 	}
 	return s, nil
@@ -187,6 +189,9 @@ func (s *Server) start(o Options) error {
 		return fmt.Errorf("embed: %w", err)
 	}
 	if err := s.prepareAuto(); err != nil {
+		return err
+	}
+	if err := s.lockDirectory(o.Context); err != nil {
 		return err
 	}
 	if err := s.listenAll(); err != nil {
@@ -210,7 +215,7 @@ func (s *Server) start(o Options) error {
 	err = s.startMember(member.Options{
 		Config: s.cfg, Logger: s.logger, PeerTLS: s.certs.Dialer, Fatal: s.fail, FS: s.fs, Restarted: o.Restarted,
 		Memory: s.limits.memory, ForwardConnections: s.limits.forwards, Repairs: s.repairs, Context: o.Context, Auto: s.auto,
-		Tasks: s.tasks, PeerSecured: s.certs.TrackDialed,
+		Tasks: s.tasks, PeerSecured: s.certs.TrackDialed, Lock: s.lock,
 	})
 	if err != nil {
 		return err
@@ -382,6 +387,7 @@ func (s *Server) Stop() {
 		closeAll(s.peers)
 		s.loops.Wait()
 		s.audits.Close()
+		s.lock.Release()
 		close(s.stopped)
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,14 +18,17 @@ import (
 	"quoin.dev/pkg/vfs"
 )
 
-// heldFS delays a start until release is closed.
+// heldFS delays a start until release is closed. The first listing passes: it is the check of the locks, which precedes the ports.
 type heldFS struct {
 	vfs.FS
 	release <-chan struct{}
+	listed  *atomic.Bool
 }
 
 func (f heldFS) ReadDir(dir string) ([]fs.DirEntry, error) {
-	<-f.release
+	if f.listed.Swap(true) {
+		<-f.release
+	}
 	return f.FS.ReadDir(dir)
 }
 
@@ -39,7 +43,7 @@ func TestProbesPassAndClientsWaitDuringALongLoad(t *testing.T) {
 	defer tasks.Begin("database load", meter.Bytes, func() (int64, int64) { return 8e9, 32e9 }).End()
 	started := make(chan *Server, 1)
 	go func() {
-		s, err := StartWith(cfg, Options{Tasks: tasks, FS: heldFS{vfs.OS(), held}})
+		s, err := StartWith(cfg, Options{Tasks: tasks, FS: heldFS{vfs.OS(), held, new(atomic.Bool)}})
 		if err != nil {
 			t.Error(err)
 		}

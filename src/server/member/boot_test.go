@@ -297,7 +297,7 @@ func TestStartWaitsForADirectoryInUse(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		_, err := Start(withDefaults(t, Options{Config: m.cfg, Context: ctx, Fatal: func(error) {}}))
-		w.Expect(err).To(And(MatchError(backend.ErrLocked), MatchError(context.DeadlineExceeded)))
+		w.Expect(err).To(And(MatchError(vfs.ErrLocked), MatchError(context.DeadlineExceeded)))
 		m.put(t, "a", "1")
 
 		revision, err := m.Revision()

@@ -60,6 +60,9 @@ import (
 	"quoin.dev/storage/backend"
 )
 
+// DirectoryLock makes a member the owner of its data directory.
+type DirectoryLock = datadir.Lock
+
 // Options are what a member needs besides its configuration.
 type Options struct {
 	Config *config.Config
@@ -96,6 +99,8 @@ type Options struct {
 	// Context cancels a start that waits for peers or for the data directory, or downloads a database to repair damage. It has no
 	// effect once Start has returned. nil never cancels.
 	Context context.Context
+	// Lock, if set, is the caller's lock of the data directory, which it releases after Stop. nil lets the member hold its own.
+	Lock *DirectoryLock
 	// Auto is required with --initial-cluster-state=auto, and nil otherwise.
 	Auto *AutoCluster
 	// Restarted means that the program starts the member again by itself, as after damage. --force-new-cluster then does not apply.
@@ -127,6 +132,7 @@ type Member struct {
 	footprint     *footprint.Guard
 
 	// Storage.
+	lock   *datadir.Lock // nil if the caller holds it
 	dir    *datadir.Dir
 	store  *store.Store
 	tokens auth.TokenProvider
@@ -328,6 +334,7 @@ func (m *Member) close() {
 	if m.dir != nil {
 		m.dir.Close()
 	}
+	m.lock.Release()
 }
 
 // Ready is closed once the member has joined a quorum and published its client URLs.

@@ -4,19 +4,16 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"sync"
 
 	"go.uber.org/zap"
 
 	"quoin.dev/pkg/meter"
-	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/internal/cluster/autocluster"
 	"quoin.dev/server/internal/disk/datadir"
 	"quoin.dev/server/internal/disk/store"
 	"quoin.dev/server/internal/safety/health"
 	"quoin.dev/server/internal/safety/repair"
-	"quoin.dev/storage/backend"
 )
 
 // The types that describe damage and its repair.
@@ -32,15 +29,31 @@ type (
 // open returns a member that is wired but does not run yet. It repairs damaged files first.
 func open(o Options) (*Member, error) {
 	o = o.withFileSystems()
+	if o.Lock != nil {
+		return openRepaired(o)
+	}
+	o.Lock = &datadir.Lock{Config: o.Config, Logger: o.Logger, FS: o.DataFS, WALFS: o.FS}
+	m, err := openRepaired(o)
+	if err != nil {
+		o.Lock.Release()
+		return nil, err
+	}
+	m.lock = o.Lock
+	return m, nil
+}
+
+// openRepaired takes o.Lock, and keeps it through all repairs.
+func openRepaired(o Options) (*Member, error) {
 	o.Tasks = cmp.Or(o.Tasks, meter.NewTasks(cmp.Or(o.Logger, zap.NewNop())))
 	o.loader = store.NewLoader()
 	o.loader.Tasks = o.Tasks
 	o.Repairs = cmp.Or(o.Repairs, new(RepairTracker))
-	waits := sync.OnceFunc(func() {
-		o.Logger.Warn("waiting for another process to release the data directory; stop that process, or use another --data-dir",
-			zap.String("data-dir", o.Config.DataDir))
-	})
 	for repairs := uint(0); ; {
+		if err := o.Lock.Take(); err != nil {
+			if stopped := o.Lock.Await(o.Context); stopped != nil {
+				return nil, errors.Join(err, stopped)
+			}
+		}
 		if o.Auto != nil {
 			if err := o.Auto.Prepare(o.Context); err != nil {
 				return nil, err
@@ -57,9 +70,8 @@ func open(o Options) (*Member, error) {
 		if errors.Is(err, autocluster.ErrStartOver) {
 			continue
 		}
-		if errors.Is(err, backend.ErrLocked) || errors.Is(err, vfs.ErrLocked) {
-			waits()
-			if stopped := datadir.AwaitRelease(o.Context, o.Config, o.FS); stopped != nil {
+		if datadir.IsLocked(err) {
+			if stopped := o.Lock.Await(o.Context); stopped != nil {
 				return nil, errors.Join(err, stopped)
 			}
 			continue

@@ -3,6 +3,7 @@
 package member
 
 import (
+	"context"
 	"io"
 	"os"
 	"path/filepath"
@@ -45,4 +46,18 @@ func TestDownloadsAndRotatedLogsGiveWayOnlyOnAFullVolume(t *testing.T) {
 	for _, name := range others {
 		w.Expect(filepath.Join(logs, name)).To(BeAnExistingFile())
 	}
+}
+
+func TestStartDeletesNoLogBeforeItOwnsTheDirectory(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w, cfg, logs := NewWithT(t), singleConfig(t), t.TempDir()
+		cfg.Audit.Path = filepath.Join(logs, "audit.log")
+		rotated := filepath.Join(logs, "audit-2026-01-02T03-04-05.000.log")
+		noError(t, os.WriteFile(rotated, []byte("a line\n"), 0o600))
+		startReady(t, cfg).Stop()
+		holdLikeEtcd(t, cfg)
+
+		w.Expect(startBriefly(t, Options{Config: cfg, WALSegmentBytes: 1 << 60})).To(MatchError(context.DeadlineExceeded))
+		w.Expect(rotated).To(BeAnExistingFile())
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -93,12 +94,13 @@ func (m *Member) wireStore(o Options) error {
 		return err
 	}
 	m.tasks, m.meter.Backend.Tasks, m.meter.KV.Tasks, m.meter.Snap.Tasks = o.Tasks, o.Tasks, o.Tasks, o.Tasks
+	databaseDir := sync.OnceValue(m.databaseDir) // at the first flush, when the file is open
 	m.store = store.New(store.Deps{
 		Config: m.cfg, Logger: m.logger, Meter: m.meter, OnFatal: m.fatal, PendingBytes: cmp.Or(o.PendingBytes, m.shares.WriteBufferBytes),
 		Applied: new(applied.Index), Clock: lease.NewClock(), Auth: auth.New(m.tokens), Watches: watch.New(m.logger), Loader: o.loader,
 		FS: o.DataFS, StallBytes: m.shares.StallBytes, AwaitLog: m.awaitSynced,
 		Transfers:    &m.transfers,
-		RequireSpace: func(bytes int64) bool { return m.reserve.Require(m.databaseDir(), bytes) },
+		RequireSpace: func(bytes int64) bool { return m.reserve.Require(databaseDir(), bytes) },
 		RequestSpace: func(bytes int64) { m.reserve.Request(m.databaseDir(), bytes) },
 		InDoubt:      func() bool { return m.inDoubt(o.FS) }, SetAside: func(path string) error { return m.setAside(o.DataFS, path) },
 	})
@@ -129,10 +131,11 @@ func (m *Member) walOptions(o Options) wal.Options {
 func (m *Member) openDirectory(o Options) (err error) {
 	finder := join.Finder{Config: m.cfg, Logger: m.logger, Resolver: o.Resolver, Client: m.peers.HTTP}
 	finder.Auto = func(ownID uint64) (bootstrap.Identity, error) { return o.Auto.Find(o.Context, ownID) }
-	m.requireReserve()
 	m.dir, err = datadir.Open(datadir.Deps{
 		Config: m.cfg, Logger: m.logger, SnapMeter: m.meter.Snap, Store: m.store, FS: o.DataFS, WALOptions: m.walOptions(o), Aside: m.aside,
 		Restarted:    o.Restarted,
+		Lock:         o.Lock,
+		ReleaseFiles: m.requireReserve,
 		FindIdentity: finder.Find,
 		PeerVersion:  func(url string) string { return m.peers.Version(o.Context, url).Server },
 		PeerIsDown:   func(urls []string) bool { return m.peerIsDown(o.Context, urls) },

@@ -53,7 +53,10 @@ func atEachFault(t *testing.T, test func(*crashingMember)) {
 func (m *crashingMember) run(f func(*Dir) error) error {
 	store := storetest.New(m.t, m.FS, m.cfg)
 	defer store.Close()
+	lock := &Lock{Config: m.cfg, FS: vfs.OS()}
+	defer lock.Release()
 	d, err := Open(Deps{
+		Lock: lock, ReleaseFiles: func() {},
 		Config: m.cfg, Logger: zap.NewNop(), FS: m.FS, WALOptions: wal.Options{FS: m.WALFS, SegmentBytes: 4096}, Store: store,
 		Aside:        aside.New(m.FS, m.cfg.MemberDir(), 1, zap.NewNop()),
 		FindIdentity: func(uint64) (bootstrap.Identity, []raft.Peer, error) { return m.identity, nil, nil },

@@ -45,6 +45,10 @@ type Deps struct {
 	FS         vfs.FS // holds all but the WAL; it must wrap the operating system's
 	WALOptions wal.Options
 	Aside      *aside.Store
+	// Lock is taken by Open if it creates the directory. The caller takes that of an existing one, and releases either.
+	Lock *Lock
+	// ReleaseFiles deletes the files that give way to the data, as far as the disk is short of space.
+	ReleaseFiles func()
 	// Store is opened by Open. The caller closes it, also after an error.
 	Store *store.Store
 	// FindIdentity is called for a member without a log; see join.Finder.
@@ -117,6 +121,7 @@ func Open(deps Deps) (*Dir, error) {
 		return nil, err
 	}
 	d.FreeSpace()
+	d.ReleaseFiles()
 	d.recordWALDir()
 	return d, nil
 }
@@ -219,6 +224,9 @@ func (d *Dir) openDirectory() error {
 	d.warnAboutPermissions()
 	if err := vfs.MkdirAll(d.FS, d.Config.SnapDir(), dirMode); err != nil {
 		return explainDenied(fmt.Errorf("member: create the data directory: %w", err))
+	}
+	if err := d.Lock.Take(); err != nil {
+		return err
 	}
 	for _, dir := range []string{d.Config.MemberDir(), d.Config.SnapDir(), d.Config.WALPath()} {
 		if err := checkWritable(d.FS, dir); err != nil && !errors.Is(err, fs.ErrNotExist) {

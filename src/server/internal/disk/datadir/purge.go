@@ -140,9 +140,15 @@ func (d *Dir) retryIfFull(step func() error) error {
 		gone, err = p.PurgeOlder(d.WALOptions)
 		d.logPurge(d.Config.WALPath(), ".wal", gone, err)
 	}
-	// btrfs reuses space only after a commit. The step reports any lasting error.
-	_, _ = d.FS.SyncDir(d.Config.SnapDir()), d.WALOptions.FS.SyncDir(d.Config.WALPath())
+	d.syncDeletions()
+	d.ReleaseFiles()
+	d.syncDeletions()
 	return step()
+}
+
+// syncDeletions is for btrfs, which reuses space only after a commit. The next write reports any lasting error.
+func (d *Dir) syncDeletions() {
+	_, _ = d.FS.SyncDir(d.Config.SnapDir()), d.WALOptions.FS.SyncDir(d.Config.WALPath())
 }
 
 // removeUnclaimed deletes the databases of snapshots that were received but never saved. An interrupted installation must be complete.

@@ -77,7 +77,10 @@ func withDamage(t *testing.T, kind damage.Kind, test func(*member)) {
 func (m *member) open(use func(*datadir.Dir)) error {
 	s := storetest.New(m.t, m.disk, m.cfg)
 	defer s.Close()
+	lock := &datadir.Lock{Config: m.cfg, FS: vfs.OS()}
+	defer lock.Release()
 	d, err := datadir.Open(datadir.Deps{
+		Lock: lock, ReleaseFiles: func() {},
 		Config: m.cfg, Logger: zap.NewNop(), FS: m.disk, WALOptions: m.WALOptions, Store: s, Aside: m.Aside,
 		FindIdentity: func(uint64) (bootstrap.Identity, []raft.Peer, error) {
 			return bootstrap.Identity{MemberID: damagedID, ClusterID: clusterID, Members: founders}, nil, nil
