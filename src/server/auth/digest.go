@@ -21,8 +21,20 @@ func (v *View) Digests() (access, rest setsum.Sum) {
 	return access + v.users.sums.access + v.roles.sums.access, rest + v.users.sums.rest
 }
 
-// sums are what some rows add to the results of Digests.
-type sums struct{ access, rest setsum.Sum }
+// Bytes estimates the memory of the users and roles.
+func (v *View) Bytes() int64 { return v.users.sums.bytes + v.roles.sums.bytes }
+
+// A row is kept decoded, and a change holds several more copies of it until it is flushed.
+const (
+	rowCopies = 6
+	itemBytes = 128 // a user, a role, a grant or a permission, besides its names and keys
+)
+
+// sums are what some rows add to the results of Digests and Bytes.
+type sums struct {
+	access, rest setsum.Sum
+	bytes        int64
+}
 
 func sumUser(u *user) (s sums) {
 	s.access.Add('u', 0, u.row.Name)
@@ -30,11 +42,13 @@ func sumUser(u *user) (s sums) {
 		s.access.Add('g', 0, u.row.Name, []byte(role))
 	}
 	s.rest.Add('p', 0, u.row.Name, u.row.Password)
+	s.bytes = int64(rowCopies*u.row.SizeVT() + itemBytes*(1+len(u.row.Roles)))
 	return s
 }
 
 func sumRole(r *authpb.Role) (s sums) {
 	s.access.Add('r', 0, r.Name)
+	s.bytes = int64(rowCopies*r.SizeVT() + itemBytes*(1+len(r.KeyPermission)))
 	// The order of permissions with equal keys depends on the Go release, and so does whether a repeated grant is stored twice.
 	permissions := make([]setsum.Sum, len(r.KeyPermission))
 	for i, p := range r.KeyPermission {

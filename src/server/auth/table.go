@@ -46,6 +46,7 @@ func (t *table[V]) delete(name string) {
 func (t *table[V]) replaceSums(removed, added sums) {
 	t.sums.access += added.access - removed.access
 	t.sums.rest += added.rest - removed.rest
+	t.sums.bytes += added.bytes - removed.bytes
 }
 
 // clone may run while others read t, but only on one goroutine at a time.

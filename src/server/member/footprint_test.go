@@ -7,6 +7,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"quoin.dev/api/authpb"
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/auth"
@@ -104,5 +105,29 @@ func TestDeletesAndLeasesAreRefusedIfTheirKeysCannotBeDeletedAtOnce(t *testing.T
 		w.Expect(propose(&pb.InternalRaftRequest{Txn: inTxn})).To(MatchError(ContainSubstring("delete smaller ranges")))
 		w.Expect(propose(&pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{Key: all.Key, RangeEnd: longKey(keys / 2)}})).To(Succeed())
 		w.Expect(propose(&pb.InternalRaftRequest{DeleteRange: all})).To(Succeed())
+	})
+}
+
+func TestPermissionsAreRefusedBeforeTheyFillTheMemory(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w, m := NewWithT(t), startWithMemory(t, memlimit.Cgroup)
+		propose := func(r *pb.InternalRaftRequest) error {
+			_, err := m.ProposeFor(t.Context(), auth.Identity{}, r)
+			return err
+		}
+		grant := func(i int) error {
+			permission := &authpb.Permission{Key: longKey(i)}
+			return propose(&pb.InternalRaftRequest{AuthRoleGrantPermission: &pb.AuthRoleGrantPermissionRequest{Name: "r", Perm: permission}})
+		}
+		w.Expect(propose(&pb.InternalRaftRequest{AuthRoleAdd: &pb.AuthRoleAddRequest{Name: "r"}})).To(Succeed())
+		granted := 0
+		for granted < 20 && grant(granted) == nil {
+			granted++
+		}
+		w.Expect(granted).To(BeNumerically("~", 7, 2))
+		w.Expect(grant(granted)).To(MatchError(ContainSubstring("fill the memory")))
+		w.Expect(propose(&pb.InternalRaftRequest{AuthRoleDelete: &pb.AuthRoleDeleteRequest{Role: "r"}})).To(Succeed())
+		_, err := putLongKeys(t, m, 1)
+		w.Expect(err).To(Succeed())
 	})
 }

@@ -1,8 +1,8 @@
 // Package footprint refuses the writes that would make the kernel kill a member.
 //
-// The budget of the clients cannot prevent that. The key index and the leases stay in memory, and a revision is applied as a whole, so a
-// delete takes memory for all of its keys at once. Such a write is in the log, and would kill every member, again at each restart.
-// Members are assumed to have the same limit, so the one that proposes a write decides for all.
+// The budget of the clients cannot prevent that. The key index, the leases, the users and the roles stay in memory. A revision is applied
+// as a whole, so a delete takes memory for all of its keys at once. Such a write is in the log, and would kill every member, again at each
+// restart. Members are assumed to have the same limit, so the one that proposes a write decides for all.
 package footprint
 
 import (
@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	// dataPercent of the memory is as far as the key index and the leases may grow, and deletePercent how far a delete may take them.
+	// dataPercent of the memory is as far as that data may grow, and deletePercent how far a delete may take them.
 	// Nothing can refuse the expiry of a lease, so its keys must fit into the difference.
 	dataPercent, deletePercent = 65, 80
 	// deletedKeyBytes is what deleting a key takes until it is flushed, besides two copies of the key.
@@ -57,7 +57,7 @@ type Guard struct {
 	putSpareBytes, deleteSpareBytes atomic.Int64
 }
 
-// DataBytes returns the memory of the key index and the leases. Call it about once a second, so that the guard learns of the writes
+// DataBytes returns the memory of the data. Call it about once a second, so that the guard learns of the writes
 // through other members.
 func (g *Guard) DataBytes() int64 {
 	g.TryView(func(s *apply.State) { g.measure(s) })
@@ -66,7 +66,7 @@ func (g *Guard) DataBytes() int64 {
 
 // Admit returns a gRPC status if r must not be proposed. It reveals how many keys a range or a lease has.
 func (g *Guard) Admit(ctx context.Context, r *pb.InternalRaftRequest) (err error) {
-	addedBytes := int64(apply.Cost(r)) * growthFactor
+	addedBytes := int64(apply.Cost(r)+authCost(r)) * growthFactor
 	putsFit := addedBytes == 0 || g.putSpareBytes.Add(-addedBytes) > 0
 	deletesFit := g.deleteSpareBytes.Add(-addedBytes) > 0 || !deletesRange(r.DeleteRange, r.Txn)
 	if putsFit && deletesFit {
@@ -88,6 +88,15 @@ func (g *Guard) Admit(ctx context.Context, r *pb.InternalRaftRequest) (err error
 	return err
 }
 
+// authCost is like apply.Cost for the requests that add to the users and roles, which the quota does not limit.
+func authCost(r *pb.InternalRaftRequest) int {
+	const overheadBytes = 64
+	if r.AuthUserAdd == nil && r.AuthRoleAdd == nil && r.AuthUserGrantRole == nil && r.AuthRoleGrantPermission == nil {
+		return 0
+	}
+	return overheadBytes + r.SizeVT()
+}
+
 func deletesRange(d *pb.DeleteRangeRequest, t *pb.TxnRequest) bool {
 	nested := func(op *pb.RequestOp) bool { return deletesRange(op.GetRequestDeleteRange(), op.GetRequestTxn()) }
 	return len(d.GetRangeEnd()) > 0 || slices.ContainsFunc(t.GetSuccess(), nested) || slices.ContainsFunc(t.GetFailure(), nested)
@@ -96,7 +105,7 @@ func deletesRange(d *pb.DeleteRangeRequest, t *pb.TxnRequest) bool {
 // measure returns whether the data may grow, and the limits for deletes.
 func (g *Guard) measure(s *apply.State) (mayGrow bool, c check) {
 	indexBytes, percent := s.KV.IndexBytes(), g.killedAtBytes()/100
-	dataBytes := indexBytes + s.Leases.Bytes()
+	dataBytes := indexBytes + s.Leases.Bytes() + s.Auth.View().Bytes()
 	growBytes := percent*dataPercent - dataBytes
 	c = check{
 		state:      s,
