@@ -37,7 +37,7 @@ func TestDecisionsFollowRandomChanges(t *testing.T) {
 		loaded.load(t)
 		access, rest := s.View().Digests()
 		wantAccess, wantRest := loaded.View().Digests()
-		w.Expect(sums{access, rest}).To(Equal(sums{wantAccess, wantRest}))
+		w.Expect(sums{access, rest, s.View().Bytes()}).To(Equal(sums{wantAccess, wantRest, loaded.View().Bytes()}))
 		for _, user := range names {
 			roles, _ := s.View().RolesOf(user)
 			w.Expect(s.View().Roles()).To(ContainElements(roles))

@@ -3,18 +3,13 @@ package watch
 import (
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
+	"weak"
 
 	. "github.com/onsi/gomega"
 )
-
-func liveBytes() int64 {
-	var m runtime.MemStats
-	runtime.GC()
-	runtime.ReadMemStats(&m)
-	return int64(m.HeapAlloc)
-}
 
 // The event of a delete is small, so a paused stream may queue thousands.
 func TestQueuedEventsDoNotKeepThePreviousValuesThatOthersHaveRead(t *testing.T) {
@@ -29,16 +24,19 @@ func TestQueuedEventsDoNotKeepThePreviousValuesThatOthersHaveRead(t *testing.T) 
 		s.del(fmt.Sprint("k", i), "")
 		s.hub.dispatchRound()
 	}
-	readBytes := func(stream *Stream) (bytes int) {
+	read := func(stream *Stream) (frames []weak.Pointer[byte]) {
 		for _, r := range available(stream) {
 			for _, frame := range r.Frames {
-				bytes += len(frame)
+				w.Expect(len(frame)).To(BeNumerically(">", valueBytes))
+				frames = append(frames, weak.Make(&frame[0]))
 			}
 		}
-		return bytes
+		w.Expect(frames).To(HaveLen(keys))
+		return frames
 	}
-	before := liveBytes()
-	w.Expect(readBytes(reading)).To(BeNumerically(">", keys*valueBytes))
-	w.Expect(liveBytes() - before).To(BeNumerically("<", keys*valueBytes/4))
-	w.Expect(readBytes(paused)).To(BeNumerically(">", keys*valueBytes))
+	frames := read(reading)
+	runtime.GC()
+	kept := slices.DeleteFunc(frames, func(frame weak.Pointer[byte]) bool { return frame.Value() == nil })
+	w.Expect(len(kept)).To(BeNumerically("<=", keys/4))
+	read(paused)
 }
