@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 
-	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
 )
 
@@ -33,8 +32,9 @@ func AdmitOf(ctx context.Context) Admit {
 	return admit
 }
 
-// Configure makes a client honor WithAdmit. At most windowBytes of a response arrive before it is admitted, so KV calls take
-// turns until their windows fit into a part of limitBytes. All clients that are made from cfg share those turns.
+// Configure makes a client honor WithAdmit. At most windowBytes of a response arrive before it is admitted, so KV calls that can
+// return much take turns until their windows fit into a part of limitBytes.
+// All clients that are made from cfg share those turns.
 func Configure(cfg *client.Config, limitBytes int64, windowBytes int32) error {
 	// A client with dial options no longer reports an endpoint without a port.
 	plain, err := client.New(client.Config{Endpoints: cfg.Endpoints, Logger: zap.NewNop()})
@@ -42,32 +42,9 @@ func Configure(cfg *client.Config, limitBytes int64, windowBytes int32) error {
 		return err
 	}
 	_ = plain.Close() // it has made no call
-	n := limitBytes / 100 * windowsPercent / int64(windowBytes)
-	kv := turns{make(chan struct{}, n), make(chan struct{}, n), make(chan struct{}, n)}
+	kv := newTurns(limitBytes / 100 * windowsPercent / int64(windowBytes))
 	cfg.DialOptions = append(cfg.DialOptions,
 		grpc.WithInitialWindowSize(windowBytes), grpc.WithChainUnaryInterceptor(kv.unary), grpc.WithChainStreamInterceptor(stream))
-	return nil
-}
-
-// windowsPercent of the memory limit is for the responses of one queue that have begun to arrive before they are admitted.
-const windowsPercent = 4
-
-// turns has a value for each KV call in flight. A flood of large responses fills only one queue, so the others stay quick.
-type turns struct{ keys, lists, txns chan struct{} }
-
-// queueOf returns nil for the calls of other services. Their responses are small or rare, and some never end.
-func (t turns) queueOf(method string, request any) chan struct{} {
-	switch method {
-	case pb.KV_Range_FullMethodName:
-		if r, ok := request.(*pb.RangeRequest); ok && len(r.RangeEnd) == 0 {
-			return t.keys
-		}
-		return t.lists
-	case pb.KV_Put_FullMethodName:
-		return t.keys
-	case pb.KV_Txn_FullMethodName, pb.KV_DeleteRange_FullMethodName:
-		return t.txns
-	}
 	return nil
 }
 
