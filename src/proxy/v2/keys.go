@@ -51,9 +51,7 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, a *account, q *q
 	if q.Action == store.Get {
 		e, err = s.get(r.Context(), a, q)
 	} else {
-		ctx, cancel := context.WithTimeout(r.Context(), s.RequestTimeout)
-		defer cancel()
-		e, err = a.store.Change(ctx, q.Request)
+		e, err = s.change(r.Context(), a, q)
 	}
 	s.stats.count(q.Action, err == nil)
 	if err != nil {

@@ -17,11 +17,17 @@ import (
 const (
 	// responseCopies is how often the keys that a request reads are in memory: decoded, as nodes, and in a growing JSON buffer.
 	responseCopies = 5
+	// unchargedBytes of a response to a change are part of what every request is charged.
+	unchargedBytes = 2 << 10
 	// waitBytes estimates what a wait takes beyond a request: its watcher, and the buffers of its response.
 	waitBytes = 16 << 10
 )
 
-var errNoMemory = errors.New("the response needs more memory")
+var (
+	errNoMemory     = errors.New("the response needs more memory")
+	errLostResponse = errors.New("the cluster may have applied the request, but the proxy has no memory for the response; " +
+		"read the key before you repeat the request")
+)
 
 type callKey struct{}
 
@@ -52,6 +58,26 @@ func (s *Server) admitted(next http.Handler) http.Handler {
 		})
 		next.ServeHTTP(w, r.WithContext(ctx))
 	})
+}
+
+// change applies a write. If a response does not fit, its transaction has run, and the error must not invite a retry.
+func (s *Server) change(ctx context.Context, a *account, q *query) (*store.Event, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.RequestTimeout)
+	defer cancel()
+	reserve, lost := sized.AdmitOf(ctx), false
+	e, err := a.store.Change(sized.WithAdmit(ctx, func(ctx context.Context, bytes int64) error {
+		if bytes <= unchargedBytes {
+			return nil
+		}
+		if lost = reserve(ctx, bytes) != nil; lost {
+			return errNoMemory
+		}
+		return nil
+	}), q.Request)
+	if err != nil && lost {
+		return nil, errLostResponse
+	}
+	return e, err
 }
 
 // get reads a node. A directory arrives in pages, so its size is not known. Requests that waited with a part of one could wait for

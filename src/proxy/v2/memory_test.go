@@ -49,3 +49,23 @@ func TestOnlyAListingThatCanNeverFitIsRefused(t *testing.T) {
 		t.Errorf("status %d: %.200s", status, body)
 	}
 }
+
+func TestWriteWhoseResponseDoesNotFitSaysSo(t *testing.T) {
+	cluster := startCluster(t)
+	put := func(base, value string) string {
+		request, _ := http.NewRequestWithContext(t.Context(), "PUT", base+"/v2/keys/a", strings.NewReader("value="+value)) // it is valid
+		request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		text, _ := io.ReadAll(response.Body) // the caller checks its content
+		return string(text)
+	}
+	large, small := serve(t, v2.Config{Cluster: cluster}), serve(t, v2.Config{Cluster: cluster, Guard: overload.New(8<<20, zap.NewNop())})
+	put(large, strings.Repeat("v", 1e6))
+	if body := put(small, "new"); !strings.Contains(body, "may have applied the request") {
+		t.Errorf("got %.200s", body)
+	}
+}
