@@ -47,6 +47,9 @@ type cluster struct {
 	windowBytes    int32
 	connectTimeout time.Duration
 	leased         client.KV // nil without Options.LeasingPrefix
+
+	wide *cluster // a second connection, for busy watches; nil in that one
+	main *cluster // whose endpoints the second connection follows; nil in that one
 }
 
 func openCluster(o ClusterOptions, guard *overload.Guard, log *zap.Logger) (*cluster, error) {
@@ -72,6 +75,7 @@ func openCluster(o ClusterOptions, guard *overload.Guard, log *zap.Logger) (*clu
 		}
 		cfg.GetTLS = c.tls
 	}
+	wideConfig := cfg
 	if err := sized.Configure(&cfg, guard.LimitBytes(), c.windowBytes); err != nil {
 		return nil, err
 	}
@@ -79,6 +83,10 @@ func openCluster(o ClusterOptions, guard *overload.Guard, log *zap.Logger) (*clu
 		return nil, err
 	}
 	c.conn = c.ActiveConnection()
+	if c.wide, err = c.openWide(wideConfig, guard.LimitBytes()); err != nil {
+		_ = c.Close() // it has made no call
+		return nil, err
+	}
 	return c, nil
 }
 
@@ -130,6 +138,7 @@ func (c *cluster) Invoke(ctx context.Context, method string, request, response a
 
 // NewStream implements grpc.ClientConnInterface.
 func (c *cluster) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+	c.followMain()
 	if err := c.waitConnected(ctx); err != nil {
 		return nil, err
 	}

@@ -65,7 +65,7 @@ func (p *Proxy) metricsHandler() *http.ServeMux {
 	})
 	mux.Handle("/proxy/metrics", scrape.InTurn(promhttp.HandlerFor(p.metrics, promhttp.HandlerOpts{})))
 	mux.Handle("/metrics", scrape.InTurn(http.HandlerFunc(p.serveFromMember)))
-	mux.Handle("/version", scrape.InTurn(http.HandlerFunc(p.serveVersion)))
+	mux.HandleFunc("/version", p.serveVersion)
 	return mux
 }
 
@@ -109,24 +109,36 @@ func (p *Proxy) serveFromMember(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(body)
 }
 
-// serveVersion responds like a member. It falls back to the Status RPC if members serve no HTTP on their gRPC port.
+// serveVersion responds like a member. Concurrent requests share a fetch.
 func (p *Proxy) serveVersion(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodGet {
 		w.Header().Set("Allow", http.MethodGet)
 		http.Error(w, "Method Not Allowed", http.StatusMethodNotAllowed)
 		return
 	}
-	kind, body, err := p.cluster.fetch(r.Context(), "/version")
-	if err != nil {
-		kind = "application/json"
-		body, err = p.cluster.versions(r.Context())
-	}
+	version, err := p.versionFetches.Do(r.Context(), struct{}{}, p.cluster.versionPage)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
-	w.Header().Set("Content-Type", kind)
-	_, _ = w.Write(body)
+	w.Header().Set("Content-Type", version.kind)
+	_, _ = w.Write(version.body)
+}
+
+// page is the body of an HTTP response, with its content type.
+type page struct {
+	kind string
+	body []byte
+}
+
+// versionPage falls back to the Status RPC if members serve no HTTP on their gRPC port.
+func (c *cluster) versionPage(ctx context.Context) (page, error) {
+	kind, body, err := c.fetch(ctx, "/version")
+	if err != nil {
+		kind = "application/json"
+		body, err = c.versions(ctx)
+	}
+	return page{kind, body}, err
 }
 
 // versions builds the body of /version from a member's status.

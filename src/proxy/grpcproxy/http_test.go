@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -112,4 +114,29 @@ func TestMetricsSkipAPausedMember(t *testing.T) {
 	if _, body, err := p.cluster.fetch(ctx, "/metrics"); err != nil || len(body) == 0 {
 		t.Errorf("got %q, %v", body, err)
 	}
+}
+
+func TestVersionDoesNotWaitForFetchesThatHang(t *testing.T) {
+	const hanging = 3
+	var fetches atomic.Int32
+	arrived, release := make(chan struct{}, hanging), make(chan struct{})
+	member := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/version" && fetches.Add(1) <= hanging {
+			arrived <- struct{}{}
+			<-release
+		}
+	}))
+	defer member.Close()
+	p, _ := start(t, member.URL, nil)
+	var clients sync.WaitGroup
+	for range hanging {
+		clients.Go(func() {
+			if code, body := get(t, "http://"+p.Addr().String()+"/version"); code != http.StatusOK {
+				t.Errorf("status %d: %s", code, body)
+			}
+		})
+		<-arrived
+	}
+	close(release)
+	clients.Wait()
 }

@@ -8,6 +8,8 @@ import (
 	"google.golang.org/grpc/tap"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/v3electionpb"
+	"quoin.dev/api/v3lockpb"
 
 	"quoin.dev/proxy/internal/sized"
 	"quoin.dev/server/overload"
@@ -58,7 +60,10 @@ func charged(ctx context.Context, method string, decoded bool) context.Context {
 // mayHaveWritten reports whether a method can change data and have a large response.
 func mayHaveWritten(method string) bool {
 	switch method {
-	case pb.KV_Put_FullMethodName, pb.KV_DeleteRange_FullMethodName, pb.KV_Txn_FullMethodName:
+	case pb.KV_Put_FullMethodName, pb.KV_DeleteRange_FullMethodName, pb.KV_Txn_FullMethodName,
+		pb.Cluster_MemberAdd_FullMethodName, pb.Cluster_MemberRemove_FullMethodName,
+		pb.Cluster_MemberUpdate_FullMethodName, pb.Cluster_MemberPromote_FullMethodName,
+		v3lockpb.Lock_Lock_FullMethodName, v3electionpb.Election_Campaign_FullMethodName:
 		return true
 	}
 	return false

@@ -32,6 +32,7 @@ import (
 	"quoin.dev/api/v3lockpb"
 	"quoin.dev/client/naming/endpoints"
 
+	"quoin.dev/proxy/inflight"
 	"quoin.dev/proxy/watches"
 	"quoin.dev/server/gateway"
 	"quoin.dev/server/oneport"
@@ -74,7 +75,8 @@ type Proxy struct {
 	closers  []func() // in opening order
 	failed   chan error
 
-	httpRequests atomic.Int64 // in progress on the client port
+	httpRequests   atomic.Int64 // in progress on the client port
+	versionFetches inflight.Group[struct{}, page]
 }
 
 // Start opens the ports and serves. It does not wait for the cluster: until a member is connected, calls wait briefly and then
@@ -116,7 +118,7 @@ func (p *Proxy) start() error {
 	if p.cluster, err = openCluster(p.o.Cluster, p.guard, p.log); err != nil {
 		return err
 	}
-	p.closers = append(p.closers, func() { _ = p.cluster.Close() })
+	p.closers = append(p.closers, func() { _, _ = p.cluster.Close(), p.cluster.wide.Close() })
 	end, err := p.cluster.wrap(&p.o)
 	if err != nil {
 		return err
@@ -171,6 +173,7 @@ func (p *Proxy) registerServices(registrar grpc.ServiceRegistrar) {
 	p.watches = watches.New(watches.Options{
 		KV: keys, Watch: watch, Logger: p.log, WatchersBytes: p.guard.LimitBytes() / watchersDivisor,
 		HistoryBytes: int(min(p.guard.LimitBytes()/historyDivisor, maxHistoryBytes)), Balance: p.guard.Balance,
+		WideWatch: p.cluster.wide.watchClient(p.o.Namespace), WideFeeds: wideFeeds(p.guard.LimitBytes()),
 	})
 	p.closers = append(p.closers, p.watches.Close)
 	registerCacheMetrics(p.metrics, sharedReads, p.watches)

@@ -39,6 +39,7 @@ type readKey struct {
 type readResult struct {
 	*message
 	shared bool
+	payer  context.Context // of the caller that is charged for it already
 }
 
 // serve responds to an encoded RangeRequest.
@@ -53,12 +54,12 @@ func (r *reads) serve(ctx context.Context, request *message) (*message, error) {
 			ctx = sized.WithAdmit(ctx, r.admitShared)
 		}
 		response, err := r.send(ctx, encoded)
-		return readResult{response, shared}, err
+		return readResult{response, shared, own}, err
 	})
 	switch {
 	case err == nil && !result.shared:
 		return result.message, nil
-	case err == nil && overload.CallOf(ctx).Extend(int64(result.data.Len())):
+	case err == nil && (result.payer == own || overload.CallOf(ctx).Extend(int64(result.data.Len()))):
 		return result.share(), nil
 	case ctx.Err() != nil:
 		return nil, status.FromContextError(ctx.Err()).Err()

@@ -28,8 +28,31 @@ type checkResult struct {
 }
 
 // startCheck starts the check of a new watcher. Identical watchers that arrive while a check is in flight share the next one.
-func (s *Server) startCheck(md metadata.MD, k checkKey) *inflight.Call[checkResult] {
-	return s.checks.Start(metadata.NewOutgoingContext(s.ctx, md), k, func(ctx context.Context) (checkResult, error) { return s.check(ctx, k) })
+// It waits while the checks fill their memory. An error fails the whole stream.
+func (s *Server) startCheck(ctx context.Context, md metadata.MD, k checkKey) (*inflight.Call[checkResult], error) {
+	var leaderless <-chan time.Time
+	if k.leader {
+		leaderless = time.After(s.timing.leaderless)
+	}
+	select {
+	case s.checkSlots <- struct{}{}:
+	case <-leaderless:
+		return nil, rpctypes.ErrGRPCNoLeader
+	case <-ctx.Done():
+		return nil, rpctypes.ErrGRPCWatchCanceled
+	}
+	call := s.checks.Start(metadata.NewOutgoingContext(s.ctx, md), k, func(ctx context.Context) (checkResult, error) {
+		return s.check(ctx, k)
+	})
+	if _, shared := s.slotted.LoadOrStore(call, nil); shared {
+		<-s.checkSlots
+		return call, nil
+	}
+	call.After(func() {
+		s.slotted.Delete(call)
+		<-s.checkSlots
+	})
+	return call, nil
 }
 
 // check asks the cluster whether the caller may watch a source, and for the current revision. A watcher without a start revision

@@ -111,7 +111,7 @@ func (s *Server) survey() (revisions map[uint64]int64, idle map[uint64][]*upstre
 	for _, f := range s.all() {
 		f.mu.Lock()
 		switch u := f.progress.upstream; {
-		case u == nil || f.full():
+		case u == nil || f.paused():
 		case u.header != nil:
 			member := u.header.MemberId
 			revisions[member] = max(revisions[member], u.header.Revision)

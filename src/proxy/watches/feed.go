@@ -25,6 +25,7 @@ type feed struct {
 	cluster         uint64 // cluster id; 0 until it is known
 	compactRevision int64  // revisions below this one are compacted
 	skips           int    // members in a row that were rejected for being behind
+	window          window
 
 	// mu guards the fields below. Only the feed's goroutine writes seen.
 	mu      sync.Mutex
@@ -41,6 +42,7 @@ type feed struct {
 	caughtUp bool
 	front    uint64
 
+	starved bool   // it waits for the memory of a response
 	notices uint32 // number of periodic progress notifications from the member
 
 	progress progress

@@ -25,12 +25,15 @@ func (s *Server) historyBytes() int {
 }
 
 // attach assigns a watcher to a feed. now is a revision that the cluster has reached, or 0 if the watcher is behind.
-// It reports whether it has started a feed.
-func (s *Server) attach(w *watcher, src source, md metadata.MD, now int64) (started bool) {
+// It returns false if the watcher needs a new feed and mayStart is false.
+func (s *Server) attach(w *watcher, src source, md metadata.MD, now int64, mayStart bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	of := s.sources[src]
 	if of == nil {
+		if !mayStart {
+			return false
+		}
 		of = &feeds{}
 		s.sources[src] = of
 	}
@@ -38,16 +41,19 @@ func (s *Server) attach(w *watcher, src source, md metadata.MD, now int64) (star
 		// A new watcher depends on this feed, so skip any backoff and check that the member still responds.
 		signal(of.shared.retry)
 		of.shared.requestProgress(nil)
-		return false
+		return true
 	}
-	if of.shared == nil && now > 0 && w.next > now {
+	if mayStart && of.shared == nil && now > 0 && w.next > now {
 		of.shared = s.startFeed(w, src, md, now+1, false)
 		return true
 	}
 	for _, f := range of.catchUp {
 		if f.join(w) {
-			return false
+			return true
 		}
+	}
+	if !mayStart {
+		return false
 	}
 	f := s.startFeed(w, src, md, w.next, true)
 	of.catchUp = append(of.catchUp, f)
@@ -61,7 +67,12 @@ func (s *Server) startFeed(w *watcher, src source, md metadata.MD, next int64, l
 	f.join(w)
 	if s.ctx.Err() == nil { // else the streams are about to end
 		s.open.Add(1)
-		s.loops.Go(f.run)
+		bytes := feedBytes + src.keyBytes()
+		s.keepFeed(bytes)
+		s.loops.Go(func() {
+			defer s.keepFeed(-bytes)
+			f.run()
+		})
 	}
 	return f
 }
@@ -82,10 +93,11 @@ func (s *Server) detach(w *watcher) {
 }
 
 // move reattaches a watcher whose feed has evicted events it needs, has ended only for other watchers, or has caught up.
+// It may start a feed beyond the limit. New watchers are then refused, instead of one that was accepted.
 func (s *Server) move(w *watcher) {
 	f := w.feed
 	s.detach(w)
-	s.attach(w, f.source, w.stream.md, 0)
+	s.attach(w, f.source, w.stream.md, 0, true)
 }
 
 // remove unregisters a feed so that no watcher can join it; s.mu is held.

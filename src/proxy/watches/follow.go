@@ -34,6 +34,7 @@ const maxRedirects = 3
 func (f *feed) run() {
 	defer f.server.open.Add(-1)
 	defer f.cancel()
+	defer f.narrow()
 	pause, since := f.server.timing.minBackoff, time.Now()
 	redirects := 0
 	for {
@@ -108,7 +109,7 @@ func (f *feed) follow(acceptRedirect bool) error {
 	if acceptRedirect {
 		ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.MetadataRedirectKey, "true")
 	}
-	stream, err := f.server.Options.Watch.Watch(ctx)
+	stream, err := f.watchClient().Watch(ctx)
 	if err != nil {
 		return err
 	}
@@ -121,6 +122,7 @@ func (f *feed) follow(acceptRedirect bool) error {
 	}
 	f.connected(&upstream{Watch_WatchClient: stream, cancel: cancel, feed: f})
 	defer f.connected(nil)
+	f.limitOpening(ctx, opened)
 	for {
 		if err := f.waitForRoom(f.server.timing.stall); err != nil {
 			return err
@@ -136,6 +138,9 @@ func (f *feed) follow(acceptRedirect bool) error {
 			opened()
 		}
 		in.settle()
+		if in.partial == nil && f.resizeWindow() {
+			return errRestartWatch
+		}
 	}
 }
 
@@ -170,6 +175,7 @@ func (f *feed) handleResponse(in *intake, r *pb.WatchResponse) error {
 		if err := f.checkClusterID(r.Header); err != nil {
 			return err
 		}
+		signal(f.gotProgress) // a pending progress request need not wait for its next retry
 		return f.skipIfBehind(r.Header)
 	case len(r.Events) > 0 || r.Fragment:
 		batches, err := in.add(r, f.seen)
@@ -203,6 +209,9 @@ func (f *feed) full() bool {
 	return f.catchUp && f.front < f.history.end() && (evicted || f.history.bytes >= f.server.historyBytes())
 }
 
+// paused reports whether the feed does not read its stream, so that its member is not to blame for the silence; f.mu is held.
+func (f *feed) paused() bool { return f.starved || f.full() }
+
 // waitForRoom blocks a full catch-up feed until its fastest reader advances. After the timeout it returns errRestartWatch, since
 // an upstream stream that is not read holds memory here and at the member.
 func (f *feed) waitForRoom(timeout time.Duration) error {
@@ -223,15 +232,19 @@ func (f *feed) waitForRoom(timeout time.Duration) error {
 	}
 }
 
+// current reports whether the feed receives events as they happen.
+func (f *feed) current() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return !f.catchUp || f.caughtUp
+}
+
 // maxOpening bounds the catch-up feeds that await their first events. Each receives a flow-control window before it is admitted.
 const maxOpening = 64
 
 // waitToOpen returns when the feed may open its stream. Unless there is an error, the caller must call opened at least once.
 func (f *feed) waitToOpen() (opened func(), err error) {
-	f.mu.Lock()
-	current := !f.catchUp || f.caughtUp
-	f.mu.Unlock()
-	if current {
+	if f.current() {
 		return func() {}, nil
 	}
 	select {
@@ -240,4 +253,19 @@ func (f *feed) waitToOpen() (opened func(), err error) {
 	case <-f.ctx.Done():
 		return nil, f.ctx.Err()
 	}
+}
+
+// limitOpening calls opened after timing.stall, so that long scans of the history do not block other feeds. A feed that waits for
+// memory keeps its place, because its window is full.
+func (f *feed) limitOpening(ctx context.Context, opened func()) {
+	time.AfterFunc(f.server.timing.stall, func() {
+		f.mu.Lock()
+		starved := f.starved
+		f.mu.Unlock()
+		if starved && ctx.Err() == nil {
+			f.limitOpening(ctx, opened)
+			return
+		}
+		opened()
+	})
 }

@@ -29,6 +29,7 @@ type intake struct {
 
 // admit is a sized.Admit.
 func (in *intake) admit(ctx context.Context, bytes int64) error {
+	in.feed.recordResponse(bytes)
 	if bytes <= unchargedBytes {
 		return nil
 	}
@@ -44,20 +45,34 @@ func (in *intake) admit(ctx context.Context, bytes int64) error {
 		class = behind
 	}
 	f.mu.Unlock()
-	switch {
-	case m.tryTake(class, bytes):
-	case in.bytes == 0 && bytes <= m.level(class)/2:
-		if err := m.take(ctx, class, bytes); err != nil {
+	if !m.tryTake(class, bytes) {
+		if err := in.wait(ctx, class, bytes); err != nil {
 			return err
 		}
-	default:
-		if err := in.overdraw(ctx); err != nil {
-			return err
-		}
-		m.add(bytes)
 	}
 	in.bytes += bytes
 	return nil
+}
+
+// wait charges bytes once there is memory for them.
+func (in *intake) wait(ctx context.Context, c class, bytes int64) error {
+	in.feed.setStarved(true)
+	defer in.feed.setStarved(false)
+	m := &in.feed.server.memory
+	if in.bytes == 0 && bytes <= m.level(c)/2 {
+		return m.take(ctx, c, bytes)
+	}
+	if err := in.overdraw(ctx); err != nil {
+		return err
+	}
+	m.add(bytes)
+	return nil
+}
+
+func (f *feed) setStarved(starved bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.starved = starved
 }
 
 // overdraw lets one feed at a time exceed the limit. A revision cannot be split, and feeds that each hold a part of one would wait for

@@ -10,12 +10,26 @@ const (
 	admittedBytes = 20 << 10
 	// watcherBytes covers a watcher that shares a feed.
 	watcherBytes = 256
-	// feedBytes covers a feed without its key and its events: its goroutines and its upstream stream. A check takes less.
+	// feedBytes covers a feed without its key and its events: its goroutines and its upstream stream.
 	feedBytes = 24 << 10
+	// checkBytes covers a check in flight. All checks may take WatchersBytes/checksDivisor, in addition to WatchersBytes.
+	checkBytes, checksDivisor = 16 << 10, 16
 )
 
 // Full reports whether there is no memory for another stream.
 func (s *Server) Full() bool { return s.keptBytes.Load()+streamBytes > s.WatchersBytes }
+
+// keyBytes estimates the copies of a source's keys that a request or a feed holds.
+func (s source) keyBytes() int64 { return 2 * int64(len(s.key)+len(s.end)) }
+
+// hasRoomForFeed reports whether there is memory for another feed.
+func (s *Server) hasRoomForFeed() bool { return s.keptBytes.Load()+feedBytes <= s.WatchersBytes }
+
+// keepFeed charges a feed to the server, since it can outlive the stream that started it. A negative size returns the memory.
+func (s *Server) keepFeed(bytes int64) {
+	s.keptBytes.Add(bytes)
+	s.feedsBytes.Add(bytes)
+}
 
 // kept is what a stream has charged with keep.
 type kept struct {

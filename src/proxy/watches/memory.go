@@ -147,7 +147,7 @@ func (s *Server) reclaim() {
 			return
 		}
 		m := &s.memory
-		m.setMax(s.Balance(m.used.Load()))
+		m.setMax(s.Balance(m.used.Load(), s.feedsBytes.Load()))
 		if m.short() {
 			for _, f := range s.all() {
 				f.trim()

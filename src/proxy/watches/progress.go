@@ -75,7 +75,7 @@ func (f *feed) pollProgress() {
 			f.mu.Unlock()
 			return
 		}
-		if f.full() {
+		if f.paused() {
 			to = nil // the feed is not receiving, so the member does not count as silent
 		} else if to != p.upstream || received != p.received {
 			to, received, silent = p.upstream, p.received, time.Now()

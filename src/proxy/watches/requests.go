@@ -21,7 +21,6 @@ type request struct {
 	*pb.WatchRequest
 	source source
 	check  *inflight.Call[checkResult] // nil for a create request if there is no memory
-	bytes  int64                       // charged to the stream
 }
 
 // receive reads requests until the stream ends.
@@ -40,10 +39,14 @@ func (s *stream) receive(ctx context.Context) {
 		next := &request{WatchRequest: r}
 		if c := r.GetCreateRequest(); c != nil {
 			next.source = newSource(c, s.token, s.leader)
-			next.bytes = watcherBytes + feedBytes + 2*int64(len(c.Key)+len(c.RangeEnd))
 		}
-		if c := r.GetCreateRequest(); c != nil && s.keep(next.bytes) {
-			next.check = s.server.startCheck(s.md, checkKey{source: next.source, start: min(c.StartRevision, 0)})
+		if c := r.GetCreateRequest(); c != nil && s.keep(watcherBytes+next.source.keyBytes()) {
+			next.check, err = s.server.startCheck(ctx, s.md, checkKey{source: next.source, start: min(c.StartRevision, 0)})
+			if err != nil {
+				s.fail(err)
+				<-ctx.Done() // until then, the queued requests are answered in order
+				return
+			}
 			if next.check != last {
 				next.check.After(s.schedule)
 			}
@@ -104,13 +107,8 @@ func (s *stream) answerRequests() error {
 
 // create adds a watcher.
 func (s *stream) create(r *request) error {
-	var w *watcher
-	defer func() {
-		if w != nil {
-			r.bytes -= int64(w.bytes)
-		}
-		s.keep(-r.bytes)
-	}()
+	unusedBytes := watcherBytes + r.source.keyBytes()
+	defer func() { s.keep(-unusedBytes) }()
 	c, err := r.check.Result()
 	if err != nil {
 		return err
@@ -131,20 +129,24 @@ func (s *stream) create(r *request) error {
 			Header: c.header, WatchId: -1, Created: true, Canceled: true, CancelReason: "mvcc: duplicate watch ID provided on the WatchStream",
 		})
 	}
-	w = &watcher{stream: s, bytes: watcherBytes, id: id, next: q.StartRevision, fragment: q.Fragment, progress: q.ProgressNotify}
+	w := &watcher{stream: s, id: id, next: q.StartRevision, fragment: q.Fragment, progress: q.ProgressNotify}
 	if w.next == 0 {
 		w.next = c.header.Revision + 1
 	}
-	s.known = max(s.known, w.next-1)
-	if err := s.client.Send(&pb.WatchResponse{Header: c.header, WatchId: id, Created: true}); err != nil {
-		return err
+	if !s.server.attach(w, r.source, s.md, c.header.Revision, s.server.hasRoomForFeed()) {
+		return s.refuseForMemory()
 	}
+	unusedBytes -= watcherBytes
 	s.watchers[id] = w // only together with its feed, from which close detaches it
-	if started := s.server.attach(w, r.source, s.md, c.header.Revision); started {
-		w.bytes = int32(r.bytes)
-	}
+	s.known = max(s.known, w.next-1)
 	s.pendingProgress.add(w)
-	return nil
+	return s.client.Send(&pb.WatchResponse{Header: c.header, WatchId: id, Created: true}) // its events follow in a later step
+}
+
+func (s *stream) refuseForMemory() error {
+	return s.client.Send(&pb.WatchResponse{
+		Header: s.server.newest.Load(), WatchId: -1, Created: true, Canceled: true, CancelReason: noMemoryReason,
+	})
 }
 
 func (s *stream) answer(r *request) error {
@@ -152,9 +154,7 @@ func (s *stream) answer(r *request) error {
 	case r.check != nil:
 		return s.create(r)
 	case r.GetCreateRequest() != nil:
-		return s.client.Send(&pb.WatchResponse{
-			Header: s.server.newest.Load(), WatchId: -1, Created: true, Canceled: true, CancelReason: noMemoryReason,
-		})
+		return s.refuseForMemory()
 	case r.GetProgressRequest() != nil:
 		s.pendingProgress.begin(s.watchers)
 	case r.GetCancelRequest() != nil:
@@ -168,7 +168,7 @@ func (s *stream) answer(r *request) error {
 // cancel removes a watcher and notifies the client. It does not wait for the cluster.
 func (s *stream) cancel(w *watcher, why *pb.WatchResponse) error {
 	delete(s.watchers, w.id)
-	s.keep(-int64(w.bytes))
+	s.keep(-watcherBytes)
 	s.server.detach(w)
 	return s.client.Send(&pb.WatchResponse{
 		Header: why.Header, WatchId: w.id, Canceled: true, CompactRevision: why.CompactRevision, CancelReason: why.CancelReason,

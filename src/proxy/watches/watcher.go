@@ -10,7 +10,6 @@ type watcher struct {
 	cursor uint64 // sequence number of the next batch in the feed's history
 	ticket uint64 // sequence number of the progress response that its stream waits for
 
-	bytes    int32 // charged to its stream
 	slot     int32 // index in feed.readers
 	notices  uint32
 	fragment bool

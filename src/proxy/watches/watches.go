@@ -47,8 +47,11 @@ type Options struct {
 	HistoryBytes int
 	// WatchersBytes bounds the estimated memory of all streams, watchers and feeds, without their events. 0 sets no bound.
 	WatchersBytes int64
-	// Balance is told how much memory all events take, and returns the most that they may take. nil sets no limit.
-	Balance func(heldBytes int64) (maxBytes int64)
+	// Balance is told how much memory all events and all feeds take, and returns the most that events may take. nil sets no limit.
+	Balance func(eventBytes, feedBytes int64) (maxEventBytes int64)
+	// WideWatch is like Watch, but has a large flow-control window. At most WideFeeds feeds use it (window.go).
+	WideWatch pb.WatchClient
+	WideFeeds int
 	// MessageBytes is the size at which responses are fragmented for watchers that accept fragments. The default is 2 MiB, as on
 	// a member.
 	MessageBytes int
@@ -67,13 +70,17 @@ type Server struct {
 	memory  memory
 	streams sync.Map      // of *stream, without values
 	opening chan struct{} // a value for each catch-up feed that awaits its first events
-	checks  inflight.Group[checkKey, checkResult]
+	wide    chan struct{} // a value for each feed that uses WideWatch
+
+	checks     inflight.Group[checkKey, checkResult]
+	checkSlots chan struct{} // a value for each check that has not ended
+	slotted    sync.Map      // of those checks, without values
 
 	// newest is the header with the highest revision that the cluster has sent. The proxy uses it in its own responses.
 	newest atomic.Pointer[pb.ResponseHeader]
 	open   atomic.Int64 // number of running feeds
-	// keptBytes is the sum over all streams; see stream.keep.
-	keptBytes atomic.Int64
+	// keptBytes is the sum over all streams and feeds, and feedsBytes the part of the feeds (kept.go).
+	keptBytes, feedsBytes atomic.Int64
 	// minRevision is a revision that every healthy member has reached (failover.go).
 	minRevision atomic.Int64
 
@@ -119,7 +126,7 @@ func newServer(o Options, t timing) *Server {
 		o.WatchersBytes = math.MaxInt64
 	}
 	if o.Balance == nil {
-		o.Balance = func(int64) int64 { return math.MaxInt64 / 8 }
+		o.Balance = func(_, _ int64) int64 { return math.MaxInt64 / 8 }
 	}
 	if o.Logger == nil {
 		o.Logger = zap.NewNop()
@@ -127,8 +134,11 @@ func newServer(o Options, t timing) *Server {
 	s := &Server{Options: o, timing: t, sources: map[source]*feeds{}}
 	s.workers.init()
 	s.opening = make(chan struct{}, maxOpening)
+	s.wide = make(chan struct{}, o.WideFeeds)
+	s.checkSlots = make(chan struct{}, min(max(o.WatchersBytes/checksDivisor/checkBytes, 1), math.MaxInt32))
+	s.newest.Store(new(pb.ResponseHeader)) // etcd's Go clients before 3.7 panic on a response without a header
 	s.memory.overdraft = make(chan struct{}, 1)
-	s.memory.setMax(s.Balance(0))
+	s.memory.setMax(s.Balance(0, 0))
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.loops.Go(s.checkIdleFeeds)
 	s.loops.Go(s.runFailover)
@@ -149,7 +159,7 @@ func (s *Server) Close() {
 func (s *Server) recordHeader(h *pb.ResponseHeader) {
 	for {
 		old := s.newest.Load()
-		if h == nil || old != nil && old.Revision >= h.Revision && old.ClusterId == h.ClusterId {
+		if h == nil || old.Revision >= h.Revision && old.ClusterId == h.ClusterId {
 			return
 		}
 		if s.newest.CompareAndSwap(old, h) {

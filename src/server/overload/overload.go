@@ -82,14 +82,15 @@ func (g *Guard) LimitBytes() int64 { return g.limit.TargetBytes() }
 // WindowBytes returns the flow-control window for a stream. That much can arrive before it is admitted.
 func (g *Guard) WindowBytes() int32 { return g.budget.WindowBytes() }
 
-// Balance records what the process holds outside of the budget, such as watch events, and returns the most that it may hold now.
-func (g *Guard) Balance(heldBytes int64) (maxBytes int64) {
-	g.outside.Store(heldBytes)
+// Balance records what the process holds outside of the budget, and returns the most that heldBytes may be now. heldBytes can be
+// freed, like watch events. lastingBytes cannot.
+func (g *Guard) Balance(heldBytes, lastingBytes int64) (maxBytes int64) {
+	g.outside.Store(heldBytes + lastingBytes)
 	s := g.budget.Stats()
 	assured := s.LimitBytes / 100 * minOutsidePercent
 	reserved := max(assured-heldBytes, 0) // connections and streams would take all the rest
 	g.gauge.AddReserved(reserved - g.reserved.Swap(reserved))
-	maxBytes = s.LimitBytes / 100 * heldPercent
+	maxBytes = s.LimitBytes/100*heldPercent - lastingBytes
 	for _, used := range s.UsedBytes {
 		maxBytes -= used
 	}
