@@ -93,7 +93,7 @@ func (v *View) ReadLease(who Identity, id lease.ID, leases Attached) error {
 		return nil
 	}
 	s := sender{v: v, who: who, leases: leases}
-	return s.attached(id, func(g *grants) spans { return g.read })
+	return s.attached(id, readable)
 }
 
 // ReadKeys authorizes reading each of keys.

@@ -42,7 +42,7 @@ func sumUser(u *user) (s sums) {
 		s.access.Add('g', 0, u.row.Name, []byte(role))
 	}
 	s.rest.Add('p', 0, u.row.Name, u.row.Password)
-	s.bytes = int64(rowCopies*u.row.SizeVT() + itemBytes*(1+len(u.row.Roles)))
+	s.bytes = int64(rowCopies*u.row.SizeVT() + itemBytes + copiedRoleBytes/4*len(u.row.Roles)) // see accessOf
 	return s
 }
 

@@ -17,7 +17,7 @@ type sender struct {
 
 // access returns the sender's grants, or all = true for root. Errors: ErrUserEmpty if unauthenticated, ErrAuthOldRevision, and
 // ErrPermissionDenied for a user who does not exist.
-func (s *sender) access() (g *grants, all bool, err error) {
+func (s *sender) access() (g access, all bool, err error) {
 	switch {
 	case s.who.Certificate:
 	case s.who.Revision == 0:
@@ -32,12 +32,12 @@ func (s *sender) access() (g *grants, all bool, err error) {
 	if u.isRoot {
 		return nil, true, nil
 	}
-	return s.v.grantsOf(u), false, nil
+	return s.v.accessOf(u), false, nil
 }
 
 func (s *sender) read(key, end []byte) error {
 	g, all, err := s.access()
-	if err == nil && !all && !g.read.contains(key, end) {
+	if err == nil && !all && !g.contains(readable, key, end) {
 		err = ErrPermissionDenied
 	}
 	return err
@@ -45,7 +45,7 @@ func (s *sender) read(key, end []byte) error {
 
 func (s *sender) write(key, end []byte) error {
 	g, all, err := s.access()
-	if err == nil && !all && !g.write.contains(key, end) {
+	if err == nil && !all && !g.contains(writable, key, end) {
 		err = ErrPermissionDenied
 	}
 	return err
@@ -54,21 +54,20 @@ func (s *sender) write(key, end []byte) error {
 // lease requires write permission for every key of a lease, since attaching to it, renewing it and revoking it all count as
 // changes to these keys.
 func (s *sender) lease(id lease.ID) error {
-	return s.attached(id, func(g *grants) spans { return g.write })
+	return s.attached(id, writable)
 }
 
-// attached requires that every key of a lease is in one set of the sender's grants. Anyone passes if the lease has no keys.
-func (s *sender) attached(id lease.ID, set func(*grants) spans) (err error) {
+// attached requires that every key of a lease is of one kind for the sender. Anyone passes if the lease has no keys.
+func (s *sender) attached(id lease.ID, kind keyKind) (err error) {
 	g, all, denied := s.access()
 	if all {
 		return nil
 	}
-	var allowed spans
 	if denied == nil {
-		allowed, denied = set(g), ErrPermissionDenied
+		denied = ErrPermissionDenied
 	}
 	everyRange(s.leases, id, func(key string) (end string, ok bool) {
-		in, ok := spanWith(allowed, key)
+		in, ok := g.spanWith(kind, key)
 		if !ok {
 			err = denied
 		}

@@ -17,9 +17,10 @@ type table[V any] struct {
 }
 
 type named[V any] struct {
-	name  string
-	value *V
-	sums  sums
+	name   string
+	value  *V
+	sums   sums
+	shared *sharedGrants // of a role
 }
 
 func newTable[V any](sum func(*V) sums) table[V] {
@@ -27,13 +28,15 @@ func newTable[V any](sum func(*V) sums) table[V] {
 }
 
 // get returns nil if there is no such name.
-func (t *table[V]) get(name string) *V {
+func (t *table[V]) get(name string) *V { return t.entry(name).value }
+
+func (t *table[V]) entry(name string) named[V] {
 	found, _ := t.tree.Get(named[V]{name: name})
-	return found.value
+	return found
 }
 
 func (t *table[V]) set(name string, value *V) {
-	added := named[V]{name, value, t.sum(value)}
+	added := named[V]{name, value, t.sum(value), new(sharedGrants)}
 	removed, _ := t.tree.ReplaceOrInsert(added)
 	t.replaceSums(removed.sums, added.sums)
 }

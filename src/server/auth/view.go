@@ -35,7 +35,7 @@ type user struct {
 	estimated bool
 
 	resolve sync.Once
-	grants  grants // once resolved
+	access  access // once resolved
 }
 
 func newUser(row *authpb.User, since uint64) *user {
@@ -47,20 +47,6 @@ func (u *user) with(row *authpb.User) *user {
 	next := newUser(row, u.since)
 	next.estimated = u.estimated
 	return next
-}
-
-// grantsOf returns what the roles of a user grant.
-func (v *View) grantsOf(u *user) *grants {
-	u.resolve.Do(func() {
-		roles := make([]*authpb.Role, 0, len(u.row.Roles))
-		for _, name := range u.row.Roles {
-			if r := v.roles.get(name); r != nil {
-				roles = append(roles, r)
-			}
-		}
-		u.grants = grantsOf(roles)
-	})
-	return &u.grants
 }
 
 // clone returns a copy that the caller may modify until it is published.

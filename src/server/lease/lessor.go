@@ -23,8 +23,9 @@ type Lessor struct {
 
 	mu             sync.RWMutex // guards leases and the keys in them; held for lookups and copies only
 	leases         map[ID]*entry
-	digest         setsum.Sum // of leases
-	keys, keyBytes int64      // the number of all attached keys, and the sum of their lengths
+	digest         setsum.Sum    // of leases
+	keys, keyBytes int64         // the number of all attached keys, and the sum of their lengths
+	large          map[ID]*entry // the leases that are or were large
 
 	sorting sync.Mutex // guards entry.sorted among readers; it is taken after mu
 }
@@ -40,11 +41,13 @@ type entry struct {
 const (
 	leaseBytes       = 448
 	attachedKeyBytes = 56
+	// largeLeaseBytes of keys make a lease large.
+	largeLeaseBytes = 128 << 10
 )
 
 // New returns a table without leases that persists into rows.
 func New(rows schema.Writer, o Options) *Lessor {
-	l := &Lessor{options: o, rows: rows, clock: o.Clock, leases: map[ID]*entry{}}
+	l := &Lessor{options: o, rows: rows, clock: o.Clock, leases: map[ID]*entry{}, large: map[ID]*entry{}}
 	if l.clock == nil {
 		l.clock = NewClock()
 	}
@@ -104,6 +107,7 @@ func (l *Lessor) Revoke(id ID) ([][]byte, error) {
 	delete(l.leases, id)
 	l.digest -= e.digest()
 	l.keys, l.keyBytes = l.keys-int64(len(e.keys)), l.keyBytes-e.keyBytes
+	delete(l.large, id)
 	schema.DeleteLease(l.rows, int64(id))
 	l.clock.Revoked(id)
 	l.clock.meter.Revoked.Inc()
@@ -161,6 +165,9 @@ func (l *Lessor) countKey(e *entry, change, keyBytes int) {
 	e.keyBytes += int64(change * keyBytes)
 	l.keyBytes += int64(change * keyBytes)
 	l.keys += int64(change)
+	if change > 0 && int64(len(e.keys))*attachedKeyBytes+e.keyBytes >= largeLeaseBytes {
+		l.large[e.ID] = e
+	}
 }
 
 // Bytes estimates the memory of all leases with their keys.
@@ -170,11 +177,14 @@ func (l *Lessor) Bytes() int64 {
 	return int64(len(l.leases))*leaseBytes + l.keys*attachedKeyBytes + l.keyBytes
 }
 
-// AllKeySize is the sum of KeySize over all leases.
-func (l *Lessor) AllKeySize() (keys, bytes int64) {
+// EachLarge calls fn with the KeySize of each lease whose keys take over 128 KiB, and perhaps of others, in no order. fn must not call
+// the Lessor.
+func (l *Lessor) EachLarge(fn func(keys, bytes int64)) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return l.keys, l.keyBytes
+	for _, e := range l.large {
+		fn(int64(len(e.keys)), e.keyBytes)
+	}
 }
 
 // KeySize returns the number of keys of a lease, and the sum of their lengths; 0 for an unknown one.

@@ -92,10 +92,12 @@ func TestDeletesAndLeasesAreRefusedIfTheirKeysCannotBeDeletedAtOnce(t *testing.T
 		for put(leased, 1) == nil {
 			leased++
 		}
-		w.Expect(leased * longKeyBytes).To(BeNumerically("~", memlimit.MinBytes*15/100/2, longKeyBytes))
+		w.Expect(leased * longKeyBytes).To(BeNumerically("~", memlimit.MinBytes*75/100/5, longKeyBytes))
 		w.Expect(put(leased, 1)).To(MatchError(ContainSubstring("use another lease")))
-		const keys = memlimit.MinBytes / 3 / longKeyBytes
-		for i := leased; i < keys; i++ {
+		w.Expect(put(leased, 0)).To(Succeed())
+		w.Expect(propose(&pb.InternalRaftRequest{LeaseRevoke: &pb.LeaseRevokeRequest{ID: 1}})).To(Succeed())
+		const keys = memlimit.MinBytes / 4 / longKeyBytes
+		for i := range keys {
 			w.Expect(put(i, 0)).To(Succeed())
 		}
 
@@ -129,5 +131,22 @@ func TestPermissionsAreRefusedBeforeTheyFillTheMemory(t *testing.T) {
 		w.Expect(propose(&pb.InternalRaftRequest{AuthRoleDelete: &pb.AuthRoleDeleteRequest{Role: "r"}})).To(Succeed())
 		_, err := putLongKeys(t, m, 1)
 		w.Expect(err).To(Succeed())
+	})
+}
+
+func TestTransactionThatKeepsMoreValuesThanFitIsRefused(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w, m := NewWithT(t), startWithMemory(t, memlimit.Cgroup)
+		var puts []*pb.RequestOp
+		for i := range 20 {
+			m.put(t, fmt.Sprint(i), strings.Repeat("v", 1<<20))
+			puts = append(puts, &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: fmt.Append(nil, i), IgnoreValue: true}}})
+		}
+		keep := func(n int) error {
+			_, err := m.ProposeFor(t.Context(), auth.Identity{}, &pb.InternalRaftRequest{Txn: &pb.TxnRequest{Success: puts[:n]}})
+			return err
+		}
+		w.Expect(keep(20)).To(MatchError(ContainSubstring("split the transaction")))
+		w.Expect(keep(15)).To(Succeed())
 	})
 }

@@ -23,7 +23,26 @@ func (s *clusterServer) MemberList(ctx context.Context, r *pb.MemberListRequest)
 			return nil, toWire(err)
 		}
 	}
+	// Measured first, because a flood of calls would otherwise build all their lists before any is charged.
+	if hold, bytes := holdOf(ctx), listBytes(s.m.Members()); !hold.Extend(bytes) {
+		if err := hold.Reserve(ctx, bytes); err != nil {
+			return nil, toWire(err)
+		}
+	}
 	return &pb.MemberListResponse{Header: s.m.Header(0), Members: memberList(s.m.Members())}, nil
+}
+
+// listBytes estimates the memory of a member list while it is built and encoded.
+func listBytes(members []membership.Member) (bytes int64) {
+	for _, m := range members {
+		bytes += listedKeyBytes + int64(len(m.Name))
+		for _, urls := range [][]string{m.PeerURLs, m.ClientURLs} {
+			for _, url := range urls {
+				bytes += listedKeyBytes + int64(len(url))
+			}
+		}
+	}
+	return bytes
 }
 
 func (s *clusterServer) MemberAdd(ctx context.Context, r *pb.MemberAddRequest) (*pb.MemberAddResponse, error) {

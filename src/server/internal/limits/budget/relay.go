@@ -10,7 +10,8 @@ import (
 const TicketKey = "quoin-relay"
 
 // relayCopies is how often a relayed response is in memory at its peak: as frames, in one piece, decoded, and as JSON.
-const relayCopies = 4
+// A watch stream shares the frames, and is done with the piece while it waits for its client.
+const relayCopies, relayEventCopies = 4, 3
 
 // Relay is the hold of an HTTP request that the JSON gateway forwards to the gRPC server. The server charges its responses to it,
 // and they stay charged until the gateway has written them.
@@ -25,6 +26,9 @@ type Relay struct {
 // NewRelay begins a relayed call, which the caller must Close. Error: ErrBusy.
 func (c *Client) NewRelay(kind Kind, resetter Resetter) (*Relay, error) {
 	r := &Relay{Hold: Hold{copies: relayCopies, stall: stall{relayed: true}}, ticket: rand.Text()}
+	if kind == Watch {
+		r.copies = relayEventCopies
+	}
 	if err := c.Begin(&r.Hold, kind, resetter); err != nil {
 		return nil, err
 	}

@@ -24,13 +24,16 @@ import (
 )
 
 const (
-	// dataPercent of the memory is as far as that data may grow, and deletePercent how far a delete may take them.
-	// Nothing can refuse the expiry of a lease, so its keys must fit into the difference.
+	// dataPercent of the memory is as far as that data may grow, and deletePercent how far one revision may take it.
 	dataPercent, deletePercent = 65, 80
-	// deletedKeyBytes is what deleting a key takes until it is flushed, besides two copies of the key.
+	// leasePercent is deletePercent for keys that are put on the largest leases. It is lower, so that other writes continue.
+	leasePercent = 75
+	// rewrittenCopies is how often a value is in memory until it is flushed.
+	rewrittenCopies = 3
+	// deletedKeyBytes is what deleting a key takes until it is flushed, besides three copies of the key.
 	deletedKeyBytes = 250
 	// growthFactor times the cost of a write in the database is more than it adds to the data and to a later delete.
-	growthFactor = 8
+	growthFactor = 12
 )
 
 var (
@@ -38,6 +41,8 @@ var (
 		"delete keys and compact, revoke leases, or give the member more memory")
 	errLargeDelete = status.Error(codes.ResourceExhausted, "etcdserver: deleting so many keys at once exceeds the memory limit; "+
 		"delete smaller ranges, or give the member more memory")
+	errLargeRewrite = status.Error(codes.ResourceExhausted, "etcdserver: keeping so many values in one transaction exceeds the memory limit; "+
+		"split the transaction, or give the member more memory")
 	errLargeLease = status.Error(codes.ResourceExhausted, "etcdserver: the lease has as many keys as this member can delete at once; "+
 		"use another lease, or give the member more memory")
 )
@@ -69,7 +74,7 @@ func (g *Guard) Admit(ctx context.Context, r *pb.InternalRaftRequest) (err error
 	addedBytes := int64(apply.Cost(r)+authCost(r)) * growthFactor
 	putsFit := addedBytes == 0 || g.putSpareBytes.Add(-addedBytes) > 0
 	deletesFit := g.deleteSpareBytes.Add(-addedBytes) > 0 || !deletesRange(r.DeleteRange, r.Txn)
-	if putsFit && deletesFit {
+	if putsFit && deletesFit && !keepsValues(r.Txn) {
 		return nil
 	}
 	g.TryView(func(s *apply.State) {
@@ -102,18 +107,42 @@ func deletesRange(d *pb.DeleteRangeRequest, t *pb.TxnRequest) bool {
 	return len(d.GetRangeEnd()) > 0 || slices.ContainsFunc(t.GetSuccess(), nested) || slices.ContainsFunc(t.GetFailure(), nested)
 }
 
+// keepsValues reports whether a transaction has a put with IgnoreValue, which writes the old value again.
+func keepsValues(t *pb.TxnRequest) bool {
+	nested := func(op *pb.RequestOp) bool {
+		return op.GetRequestPut().GetIgnoreValue() || keepsValues(op.GetRequestTxn())
+	}
+	return slices.ContainsFunc(t.GetSuccess(), nested) || slices.ContainsFunc(t.GetFailure(), nested)
+}
+
+// expiryBytes returns the memory for the expiry of the two largest leases. Nothing can refuse that, and one is flushed while the next is
+// applied.
+func expiryBytes(leases *lease.Lessor) (largest, second int64) {
+	leases.EachLarge(func(keys, keyBytes int64) {
+		bytes := deleteBytes(keys, keyBytes)
+		largest, second = max(largest, bytes), max(second, min(largest, bytes))
+	})
+	return largest, second
+}
+
 // measure returns whether the data may grow, and the limits for deletes.
 func (g *Guard) measure(s *apply.State) (mayGrow bool, c check) {
 	indexBytes, percent := s.KV.IndexBytes(), g.killedAtBytes()/100
 	dataBytes := indexBytes + s.Leases.Bytes() + s.Auth.View().Bytes()
-	growBytes := percent*dataPercent - dataBytes
+	largest, second := expiryBytes(s.Leases)
+	expiringBytes := dataBytes + largest + second
+	growBytes := min(percent*dataPercent-dataBytes, percent*deletePercent-expiringBytes)
 	c = check{
 		state:      s,
 		freeBytes:  max(percent*deletePercent-dataBytes, percent), // a member with too much data must be able to lose some
-		leaseBytes: percent * (deletePercent - dataPercent),
+		leaseBytes: math.MaxInt64,
+	}
+	leaseSpareBytes := percent*leasePercent - expiringBytes
+	if leaseSpareBytes <= 0 {
+		c.leaseBytes = max(second, largest/2)
 	}
 	g.dataBytes.Store(dataBytes)
-	g.putSpareBytes.Store(min(growBytes, c.leaseBytes-deleteBytes(s.Leases.AllKeySize())))
+	g.putSpareBytes.Store(min(growBytes, leaseSpareBytes))
 	g.deleteSpareBytes.Store(c.freeBytes - deleteBytes(int64(s.KV.Keys()), indexBytes))
 	return growBytes > 0, c
 }
@@ -133,20 +162,20 @@ func (g *Guard) killedAtBytes() int64 {
 	return math.MaxInt64
 }
 
-func deleteBytes(keys, keyBytes int64) int64 { return keys*deletedKeyBytes + 2*keyBytes }
+func deleteBytes(keys, keyBytes int64) int64 { return keys*deletedKeyBytes + rewrittenCopies*keyBytes }
 
-// check finds the deletes that do not fit, including those that the expiry of a lease will cause. Its methods return what is left of
-// freeBytes afterwards.
+// check finds the deletes and rewrites that do not fit, including those that the expiry of a lease will cause. Its methods return what is
+// left of freeBytes afterwards.
 type check struct {
 	state      *apply.State
 	freeBytes  int64 // for the deletes of the request
-	leaseBytes int64 // for the expiry of one lease
+	leaseBytes int64 // a lease whose expiry takes that much gets no more keys
 }
 
 func (c check) request(ctx context.Context, r *pb.InternalRaftRequest) (leftBytes int64, err error) {
 	switch {
 	case r.Put != nil:
-		return c.put(r.Put)
+		return c.put(ctx, r.Put)
 	case r.DeleteRange != nil:
 		return c.delete(ctx, r.DeleteRange)
 	case r.Txn != nil:
@@ -171,11 +200,18 @@ func (c check) txn(ctx context.Context, r *pb.TxnRequest) (leftBytes int64, err 
 	return leftBytes, nil
 }
 
-func (c check) put(r *pb.PutRequest) (leftBytes int64, err error) {
-	if r.Lease != 0 && deleteBytes(c.state.Leases.KeySize(lease.ID(r.Lease))) > c.leaseBytes {
+func (c check) put(ctx context.Context, r *pb.PutRequest) (leftBytes int64, err error) {
+	if r.Lease != 0 && deleteBytes(c.state.Leases.KeySize(lease.ID(r.Lease))) >= c.leaseBytes {
 		return 0, errLargeLease
 	}
-	return c.freeBytes, nil
+	if !r.IgnoreValue {
+		return c.freeBytes, nil
+	}
+	old, err := c.state.KV.Measure(ctx, r.Key, nil, mvcc.RangeOptions{})
+	if leftBytes = c.freeBytes - rewrittenCopies*old.Bytes; err == nil && leftBytes < 0 {
+		err = errLargeRewrite
+	}
+	return leftBytes, err
 }
 
 func (c check) delete(ctx context.Context, r *pb.DeleteRangeRequest) (leftBytes int64, err error) {
