@@ -1,8 +1,6 @@
 package policy
 
 import (
-	"go/parser"
-	"go/token"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -11,25 +9,26 @@ import (
 	"testing"
 )
 
-const (
-	// importablePage has the table of the packages that are meant for import.
-	importablePage = "docs/compatibility.md"
-	// notForImport is in the package comment of every other public package.
-	notForImport = "This package is part of quoin's implementation and is not meant for import by other programs."
-)
+// importablePage has the table of the packages that are meant for import.
+const importablePage = "docs/compatibility.md"
 
-// TestImportable checks that every public package is either listed in importablePage or says notForImport, and never both.
+// shared lists the packages that are public only because another module of this repository imports them.
+var shared = []string{
+	"quoin.dev/api/raftwire", "quoin.dev/api/walpb", "quoin.dev/api/snappb", "quoin.dev/api/leasepb", "quoin.dev/client/pages",
+	"quoin.dev/pkg/...", "quoin.dev/storage/...", "quoin.dev/server/...",
+	"quoin.dev/ctl/...", "quoin.dev/utl/...", "quoin.dev/proxy/...", "quoin.dev/backup/...",
+}
+
+// TestImportable checks that no package becomes public by accident.
 func TestImportable(t *testing.T) {
 	listed := importable(t)
 	public := slices.DeleteFunc(listPackages(t), func(p pkg) bool {
-		return !anyMatches(library, p.ImportPath) || p.Name == "main" || strings.Contains(p.ImportPath+"/", "/internal/")
+		return strings.HasPrefix(p.ImportPath, "quoin.dev/quoin") || len(p.GoFiles) == 0 || p.Name == "main" ||
+			strings.Contains(p.ImportPath+"/", "/internal/")
 	})
 	for _, p := range public {
-		switch isListed, isMarked := anyMatches(listed, p.ImportPath), strings.Contains(packageComment(t, p), notForImport); {
-		case isListed && isMarked:
-			t.Errorf("%s lists %s: remove it there, or remove %q from its package comment", importablePage, p.ImportPath, notForImport)
-		case !isListed && !isMarked:
-			t.Errorf("%s does not list %s: add it there, or add %q to its package comment", importablePage, p.ImportPath, notForImport)
+		if !anyMatches(listed, p.ImportPath) && !anyMatches(shared, p.ImportPath) {
+			t.Errorf("%s is public: move it below internal, list it in %s, or add it to shared", p.ImportPath, importablePage)
 		}
 	}
 	for _, name := range listed {
@@ -48,18 +47,4 @@ func importable(t *testing.T) []string {
 	}
 	cells := regexp.MustCompile(`(?m)^\|[^|]*`).FindAllString(string(page), -1)
 	return regexp.MustCompile("quoin\\.dev/[^`]+").FindAllString(strings.Join(cells, ""), -1)
-}
-
-// packageComment returns the whole comment on one line. pkg.Doc has only its first sentence.
-func packageComment(t *testing.T, p pkg) string {
-	t.Helper()
-	var words []string
-	for _, name := range p.GoFiles {
-		f, err := parser.ParseFile(token.NewFileSet(), filepath.Join(p.Dir, name), nil, parser.PackageClauseOnly|parser.ParseComments)
-		if err != nil {
-			t.Fatal(err)
-		}
-		words = append(words, strings.Fields(f.Doc.Text())...)
-	}
-	return strings.Join(words, " ")
 }

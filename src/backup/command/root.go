@@ -1,6 +1,4 @@
 // Package command implements the quoin-backup command line.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package command
 
 import (

@@ -1,6 +1,4 @@
 // Package check generates write load on a cluster and measures how the cluster performs.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package check
 
 import (

@@ -1,6 +1,4 @@
 // Package command implements the quoinctl command line: it turns arguments into client calls and prints the responses.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package command
 
 import (

@@ -1,6 +1,4 @@
 // Package diagnosis derives a cluster's health and remaining fault tolerance from its members' responses.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package diagnosis
 
 import (

@@ -1,6 +1,4 @@
 // Package keydiff finds the keys that differ between two revisions of a store. It holds only two pages in memory.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package keydiff
 
 import (

@@ -1,6 +1,4 @@
 // Package keytree presents keys as a tree of folders with a key count for each. It holds only one page in memory.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package keytree
 
 import (

@@ -1,6 +1,4 @@
 // Package permission explains whether a set of roles permits access to a key range.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package permission
 
 import (

@@ -1,6 +1,4 @@
 // Package printer writes the responses of a server to a terminal or a script in the formats of --write-out.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package printer
 
 import (

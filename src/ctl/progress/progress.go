@@ -1,6 +1,4 @@
 // Package progress shows the progress of a long operation in one terminal line, which it erases at the end.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package progress
 
 import (

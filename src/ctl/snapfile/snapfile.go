@@ -1,6 +1,4 @@
 // Package snapfile writes a snapshot to a file atomically.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package snapfile
 
 import (

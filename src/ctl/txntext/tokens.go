@@ -1,6 +1,4 @@
 // Package txntext parses the input of the txn command: comparisons, and requests in command-line syntax.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package txntext
 
 import (

@@ -1,6 +1,4 @@
 // Package clientsrv finds the members of a cluster in the DNS SRV records for clients.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package clientsrv
 
 import (

@@ -1,6 +1,4 @@
 // Package clusterurl parses member URLs and the initial cluster list, as given in flags and requests.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package clusterurl
 
 import (

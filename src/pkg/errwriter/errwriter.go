@@ -1,7 +1,5 @@
 // Package errwriter records the first error of an io.Writer. A program that prints with fmt can then exit with an error if
 // output was lost, for example on a full disk.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package errwriter
 
 import (

@@ -5,8 +5,6 @@
 // which costs almost nothing to collect. And after a burst the runtime keeps the unused memory for minutes.
 //
 // The settings belong to the whole process, so only programs use this package, not libraries.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package gctune
 
 import (

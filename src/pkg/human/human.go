@@ -1,6 +1,4 @@
 // Package human formats numbers in human-readable form.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package human
 
 import (

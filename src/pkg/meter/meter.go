@@ -1,6 +1,4 @@
 // Package meter provides counters and histograms whose updates cost only atomic additions.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package meter
 
 import (

@@ -3,8 +3,6 @@
 //
 // The format of a message is the program's, and its arguments are not: Fprintf escapes each of them. Output that must be exact, such as
 // JSON, is written directly.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package plain
 
 import (

@@ -5,8 +5,6 @@
 //	tornTail.Reach()
 //
 // A mark costs one atomic addition when it is reached, and never changes behaviour.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package rare
 
 import (

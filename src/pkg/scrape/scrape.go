@@ -1,6 +1,4 @@
 // Package scrape bounds the memory of pages that are built anew for each request, such as /metrics.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package scrape
 
 import (

@@ -1,6 +1,4 @@
 // Package stall measures how long an operation that should be brief has been running.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package stall
 
 import (

@@ -1,6 +1,4 @@
 // Package testport gives tests a loopback address that refuses connections until they listen on it themselves.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package testport
 
 import (

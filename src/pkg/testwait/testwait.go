@@ -1,8 +1,6 @@
 // Package testwait lets a test wait for a condition instead of sleeping. It also works in a testing/synctest bubble.
 //
 // It is public because the tests of all of quoin's modules share it.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package testwait
 
 import (

@@ -1,7 +1,5 @@
 // Package volumeroot distinguishes a volume's system entries from user files. The root of a fresh volume is seldom empty, but
 // should count as an empty directory.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package volumeroot
 
 import (

@@ -2,8 +2,6 @@
 //
 // It is set per connection (grpc.ForceCodecV2, grpc.ForceServerCodecV2) and never registered globally, so it does not affect
 // other gRPC users in the same process.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package vtcodec
 
 import (

@@ -1,6 +1,4 @@
 // Package caller forwards the identity of a request's caller to the cluster. The cluster authorizes requests; the proxy does not.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package caller
 
 import (

@@ -4,8 +4,6 @@
 // It has three concurrent parts. The accept loop in Run starts a goroutine per client, which picks a member, connects to it and
 // copies until both sides have closed. The refresh loop periodically resolves the endpoints and checks whether failed members
 // have recovered. Both report member health to the pool, which picks the member for each connection.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package gateway
 
 import (

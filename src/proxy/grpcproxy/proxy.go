@@ -6,8 +6,6 @@
 //
 // Calls are admitted by a member's memory budget. The size of a response is not known before the cluster sends it, so a call waits
 // for that memory between the length and the rest of the message (memory.go).
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package grpcproxy
 
 import (

@@ -2,8 +2,6 @@
 //
 // The cluster may have served an in-flight call before it acknowledged a write that a new caller knows of. New callers therefore
 // do not join the call in flight. They all share the next one.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package inflight
 
 import (

@@ -3,8 +3,6 @@
 // A request passes the origin and host checks (guard.go), gets its user's client (users.go), and is routed by path. keys.go
 // serves the store, and the other files serve the cluster-level endpoints. A server holds no state but connections, so a cluster
 // can have any number of servers, and each can stop at any time.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package v2
 
 import (

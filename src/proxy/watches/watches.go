@@ -14,8 +14,6 @@
 // watchers hold them, and feeds wait for that memory (memory.go).
 //
 // Lock order: Server.mu, feed.mu, stream.mu, and then workers.mu or memory.mu. No lock is held during a send or receive.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package watches
 
 import (

@@ -1,6 +1,4 @@
 // Package alarm holds the active alarms of a cluster, by member and type.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package alarm
 
 import (

@@ -3,8 +3,6 @@
 // It has no clock, no goroutine, no randomness and no I/O of its own, so that every member that applies the same log
 // holds the same state. What depends on the member alone, such as who waits for a result, comes in as an argument.
 // The one exception is the salt for a password in an entry of etcd 3.4.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package apply
 
 import (

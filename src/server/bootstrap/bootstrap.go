@@ -1,8 +1,6 @@
 // Package bootstrap determines the identity of a member that starts without data.
 //
 // The member either founds a new cluster or joins a running cluster that has added it.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package bootstrap
 
 import (

@@ -1,8 +1,6 @@
 // Package certs manages a member's TLS certificates.
 //
 // It loads configured certificates, generates self-signed ones, verifies those of clients and peers, and tracks expiry.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package certs
 
 import (

@@ -1,6 +1,4 @@
 // Package compactor implements auto-compaction, which retains history for a period of time or a number of revisions.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package compactor
 
 import (

@@ -7,8 +7,6 @@
 //
 // The hash covers only keys. Except after a compaction, quoin members also compare a State: users, roles, leases, members and alarms.
 // README.md has the design.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package corrupt
 
 import (

@@ -1,8 +1,6 @@
 // Package discovery finds the initial members of a new cluster when no flag lists them.
 //
 // It uses either DNS or another cluster with which they all register.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package discovery
 
 import (

@@ -10,8 +10,6 @@
 // The exception is an uncommitted removal of this member, which could never rejoin (etcd#22686). An empty entry replaces it.
 //
 // A crash may leave only some of the changes; the next plan has the rest.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package forcenew
 
 import (

@@ -2,8 +2,6 @@
 //
 // Accept returns a connection once its TLS handshake is complete or, for plaintext, once its first byte has arrived. This step has
 // a timeout, and the number of pending connections is limited.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package gate
 
 import (

@@ -3,8 +3,6 @@
 // The gateway is a client of the gRPC server, over an in-memory connection or a shortcut, so the same limits, checks and errors apply.
 // Neither has a certificate, so no request can authenticate through one (CVE-2018-16886). Clients pass a token in the
 // Authorization or Grpc-Metadata-Token header.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package gateway
 
 import (

@@ -1,6 +1,4 @@
 // Package lease holds the leases of the cluster and their attached keys, as of the last applied entry.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package lease
 
 import (

@@ -1,7 +1,5 @@
 // Package member assembles one cluster member from the components in server/internal, starts and stops them, and presents them to
 // the RPC layer as one object.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package member
 
 import (

@@ -1,6 +1,4 @@
 // Package membership holds the cluster's membership state: its members, the removed members, and the cluster version.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package membership
 
 import (

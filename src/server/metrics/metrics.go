@@ -6,8 +6,6 @@
 //
 // Names, types, labels and buckets match etcd 3.7, since dashboards and alerts depend on them. Where quoin works differently from
 // etcd, a metric's help text explains its meaning.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package metrics
 
 import (

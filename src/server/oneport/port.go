@@ -4,8 +4,6 @@
 // client waits for the server's SETTINGS and may then stay idle for hours. If the first request is not gRPC, or comes from a load
 // balancer (shared.go), the connection is handed off to the HTTP server (request.go), whose handler must serve gRPC too. So gRPC clients
 // get the native transport, with no layer in between.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package oneport
 
 import (

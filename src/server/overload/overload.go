@@ -2,8 +2,6 @@
 //
 // It connects the packages in internal/limits, which the proxies cannot import, to listeners, HTTP servers and gRPC servers. A member
 // uses its HTTP parts too.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package overload
 
 import (

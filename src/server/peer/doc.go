@@ -21,6 +21,4 @@
 //
 // The raft side is the interface Raft, the network is the interface Dialer, and time is the
 // package time, so whole clusters can run in a testing/synctest bubble with package memnet below.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package peer

@@ -1,6 +1,4 @@
 // Package preflight checks a member's settings and the resources they refer to, without starting or writing anything.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package preflight
 
 import (

@@ -1,6 +1,4 @@
 // Package probe serves a member's liveness, readiness and health endpoints, which respond in bounded time even if it hangs.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package probe
 
 import (

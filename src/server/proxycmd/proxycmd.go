@@ -1,6 +1,4 @@
 // Package proxycmd forwards etcd's proxy subcommands to quoin-proxy.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package proxycmd
 
 import (

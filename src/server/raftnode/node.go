@@ -13,8 +13,6 @@
 //
 // One response is the exception: raft learns at once that it can read the entries from Storage. It then hands out those that a
 // quorum has committed, whether or not this node has synced them. internal/disk/README.md has the invariants that make this safe.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package raftnode
 
 import (

@@ -1,7 +1,5 @@
 // Package rpc serves the gRPC API of a member: it validates requests, hands them to the member, and translates errors.
 // It keeps no state of its own.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package rpc
 
 import (

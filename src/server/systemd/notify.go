@@ -1,8 +1,6 @@
 // Package systemd integrates the member with a service manager, through status notifications and socket activation.
 //
 // It implements sd_notify(3) and sd_listen_fds(3), which other managers also support. Without a manager it does nothing.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package systemd
 
 import (

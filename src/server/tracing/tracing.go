@@ -2,8 +2,6 @@
 //
 // A request with a W3C trace context follows its caller's sampling decision. Other requests are sampled at random. There is no
 // global state: each server has its own provider and tracers.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package tracing
 
 import (

@@ -6,8 +6,6 @@
 // goroutine catches it up in passes, from the recent changes in memory or from the store. It is synced again once it reaches the
 // dispatcher's revision. A watcher never skips a change: if it needs a compacted revision, it is canceled and its client is
 // notified.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package watch
 
 import (

@@ -5,8 +5,6 @@
 // cross-origin requests are rejected, which prevents CSRF (CVE-2018-1098); response headers alone cannot do that.
 //
 // New applies the operator's lists to every request. Where there are no lists, RefuseForeignPages restricts only browsers.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package webguard
 
 import (

@@ -1,6 +1,4 @@
 // Package backend manages the store file: a bbolt database behind an in-memory table of applied but unflushed changes.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package backend
 
 import (

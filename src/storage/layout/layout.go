@@ -2,8 +2,6 @@
 //
 // The names are a storage format: other releases read them, and etcd ignores those that it does not know. Packages wal, snap and
 // backend name the files of their own formats in WAL and Snap.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package layout
 
 import "path/filepath"

@@ -1,7 +1,5 @@
 // Package mvcc is the multi-version key space: every change makes a revision, and reads see any revision that has not
 // been compacted.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package mvcc
 
 import (

@@ -2,8 +2,6 @@
 //
 // It builds everything in staging directories next to the destination, syncs it, and then renames it into place. The contents of
 // the data directory are renamed last. Until then, a starting server finds no member there.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package restore
 
 import (

@@ -1,7 +1,5 @@
 // Package roster encodes cluster membership outside the database: ids, bootstrap log entries, and the v2 store image in .snap
 // files.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package roster
 
 import (

@@ -1,6 +1,4 @@
 // Package schema reads and writes the typed rows of the store file's small buckets.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package schema
 
 import (

@@ -1,6 +1,4 @@
 // Package snap keeps raft snapshots as files: .snap with the raft snapshot, and .snap.db with a store received from the leader.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package snap
 
 import (

@@ -6,8 +6,6 @@
 // expires, its contents disappear at once, although their keys are deleted a moment later.
 //
 // The v2 API servers keep internal keys outside the range of the tree: see Deletion, Order and Expiring.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package v2layout
 
 import (

@@ -3,8 +3,6 @@
 // Such entries appear when an etcd 3.5 member is upgraded after it was killed. Members that are not upgraded yet also propose
 // them. Two kinds concern the cluster: a member's published attributes and the cluster version. Newer versions write those as
 // ClusterMemberAttrSet and ClusterVersionSet. All others concern the keys of the v2 API, which etcd 3.6 removed.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package v2request
 
 import (

@@ -36,6 +36,4 @@
 //
 // A WAL has one writer at a time. AppendSnapshot and Append are called from different goroutines, and the writing mutex
 // serializes them. Segments that a restart would read are locked against Purge until Release unlocks them.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package wal

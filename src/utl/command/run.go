@@ -1,6 +1,4 @@
 // Package command implements the quoinutl command line: it runs operations on storage files and prints the results.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package command
 
 import (

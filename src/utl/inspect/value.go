@@ -1,6 +1,4 @@
 // Package inspect renders a member's database rows, log entries and snapshots for people and scripts.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package inspect
 
 import (

@@ -1,6 +1,4 @@
 // Package migrate changes the storage version of a stopped member's data directory.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package migrate
 
 import (

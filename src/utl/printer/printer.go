@@ -1,6 +1,4 @@
 // Package printer writes the results of quoinutl commands in the formats of --write-out.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package printer
 
 import (

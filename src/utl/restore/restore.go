@@ -1,6 +1,4 @@
 // Package restore creates the data directory for an initial member of a new cluster from a snapshot file.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package restore
 
 import (

@@ -1,6 +1,4 @@
 // Package storefile reads a snapshot or the database file of a stopped member.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package storefile
 
 import (

@@ -2,8 +2,6 @@
 //
 // Those versions kept the keys in memory. A .snap file holds them as JSON, and the WAL holds the later requests. This package
 // recovers them as such a member does on startup: it loads the snapshot and then replays each request.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package v2store
 
 import (

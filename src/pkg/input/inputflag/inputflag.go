@@ -1,7 +1,5 @@
 // Package inputflag makes the flags of the tools read their values as package input does. It is separate so that the
 // server and the client do not link pflag.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package inputflag
 
 import (

@@ -1,6 +1,4 @@
 // Package certtest generates CA, certificate and CRL files for tests.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package certtest
 
 import (

@@ -8,8 +8,6 @@
 // directory exists, become conditions of the transaction.
 //
 // Keys that other applications have written below the prefix are never changed (own.go).
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package store
 
 import (

@@ -16,6 +16,4 @@
 // previous keys stay in use. pub-key may hold several verification keys. To rotate keys without rejecting any token, take each
 // step on all members: add the new public key to pub-key, replace priv-key, and remove the old public key after the ttl. With
 // HS*, or without pub-key, replacing the key invalidates its tokens, and clients authenticate again.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package token

@@ -1,6 +1,4 @@
 // Package dnstest provides a loopback DNS server for tests that serves only the records it is given.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package dnstest
 
 import (

@@ -3,8 +3,6 @@
 // Its connections have a buffer like a socket's, honour deadlines, and wait only in ways that a testing/synctest bubble
 // understands, so that clusters of members can be tested in simulated time. Everything of one network must be created
 // inside the same bubble.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package memnet
 
 import (

@@ -17,6 +17,4 @@
 // The caller does the locking. Get, GetAt, Latest, Scan, ScanAt, Usage, CountLatest, SkipDeleted, Len and Bytes may run concurrently; all
 // other methods need exclusive access. Returned key bytes are never overwritten and stay valid after the lock is released.
 // Retaining them keeps their whole chunk in memory.
-//
-// This package is part of quoin's implementation and is not meant for import by other programs.
 package index
