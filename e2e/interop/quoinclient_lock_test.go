@@ -12,7 +12,7 @@ import (
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
 	"quoin.dev/client/concurrency"
-	"quoin.dev/client/recipe"
+	recipe "quoin.dev/client/experimental/recipes"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 

@@ -12,7 +12,6 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/progress"
-	"quoin.dev/ctl/snapfile"
 	"quoin.dev/pkg/human"
 	"quoin.dev/pkg/plain"
 	"quoin.dev/pkg/vfs"
@@ -94,7 +93,7 @@ func (a *app) saveSnapshot(ctx context.Context, path string) error {
 	if file, err := filepath.EvalSymlinks(path); err == nil && (dir == "/dev" || dir == "/dev/fd") { // root could replace /dev/stdout itself
 		target = file
 	}
-	err = snapfile.Save(vfs.OS(), target, d)
+	_, err = vfs.Save(vfs.OS(), target, d)
 	line.Stop()
 	switch {
 	case err != nil && ctx.Err() == context.Canceled:

@@ -7,11 +7,10 @@ import (
 	"time"
 
 	"quoin.dev/client"
-	"quoin.dev/client/recipe"
 )
 
 // ErrKeyExists is returned when a key to be created already exists.
-var ErrKeyExists = recipe.ErrKeyExists
+var ErrKeyExists = errors.New("key already exists")
 
 var errKeyGone = errors.New("the key was deleted, or recreated by another client")
 

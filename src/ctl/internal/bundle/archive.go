@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"quoin.dev/ctl/internal/admin"
-	"quoin.dev/ctl/snapfile"
 	"quoin.dev/pkg/vfs"
 )
 
@@ -40,7 +39,8 @@ func save(path, root string, modified time.Time, files []file) error {
 	if err := errors.Join(archive.Close(), compressed.Close()); err != nil {
 		return err
 	}
-	return snapfile.Save(vfs.OS(), path, &b)
+	_, err := vfs.Save(vfs.OS(), path, &b)
+	return err
 }
 
 var unsafeInFileName = regexp.MustCompile(`^\.+|[^\w.-]+`)

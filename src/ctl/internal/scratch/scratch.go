@@ -14,7 +14,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"quoin.dev/ctl/snapfile"
 	"quoin.dev/pkg/human"
 	"quoin.dev/pkg/vfs"
 )
@@ -56,7 +55,8 @@ func With(programs Programs, parent string, dbBytes int64, use func(*Dir) error)
 // Save stores the snapshot.
 func (d *Dir) Save(snapshot io.Reader) error {
 	// Syncing gigabytes at once could stall a real member on the same disk.
-	return snapfile.Save(vfs.NoSync(vfs.OS()), filepath.Join(d.Path, snapshotFile), snapshot)
+	_, err := vfs.Save(vfs.NoSync(vfs.OS()), filepath.Join(d.Path, snapshotFile), snapshot)
+	return err
 }
 
 // MemberIDs returns the hexadecimal IDs of the members that the snapshot's database lists.

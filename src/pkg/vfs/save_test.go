@@ -1,4 +1,4 @@
-package snapfile_test
+package vfs_test
 
 import (
 	"cmp"
@@ -14,7 +14,6 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"quoin.dev/ctl/snapfile"
 	"quoin.dev/pkg/vfs"
 )
 
@@ -50,7 +49,7 @@ func holds(t *testing.T, fsys vfs.FS) string {
 func TestSaveReplacesAndSurvivesAPowerCut(t *testing.T) {
 	disk := newDisk(t)
 	for _, content := range []string{"first", "second"} {
-		if err := snapfile.Save(disk, path, strings.NewReader(content)); err != nil {
+		if _, err := vfs.Save(disk, path, strings.NewReader(content)); err != nil {
 			t.Fatal(err)
 		}
 		if got := holds(t, disk.PowerCut(nil)); got != "today.db="+content {
@@ -73,7 +72,7 @@ func TestSaveLeavesNothingHalf(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := newDisk(t)
-			if err := snapfile.Save(disk, path, strings.NewReader("before")); err != nil {
+			if _, err := vfs.Save(disk, path, strings.NewReader("before")); err != nil {
 				t.Fatal(err)
 			}
 			fsys := vfs.NewFault(disk)
@@ -82,7 +81,7 @@ func TestSaveLeavesNothingHalf(t *testing.T) {
 				fsys.Add(c.rule)
 				reader = strings.NewReader("after")
 			}
-			if err := snapfile.Save(fsys, path, reader); !errors.Is(err, broken) {
+			if _, err := vfs.Save(fsys, path, reader); !errors.Is(err, broken) {
 				t.Errorf("got error %v", err)
 			}
 			if got := holds(t, disk); got != "today.db=before" {
@@ -106,7 +105,7 @@ func TestSaveReplacesOnlyFiles(t *testing.T) {
 			t.Errorf("%q: the snapshot was asked for", path)
 			return 0, io.EOF
 		})
-		if err := snapfile.Save(vfs.OS(), path, asked); err == nil {
+		if _, err := vfs.Save(vfs.OS(), path, asked); err == nil {
 			t.Errorf("%q was replaced", path)
 		}
 	}
@@ -124,7 +123,7 @@ func TestSaveRemovesThePartsOfKilledRuns(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := snapfile.Save(vfs.OS(), filepath.Join(dir, "a.db"), strings.NewReader("new")); err != nil {
+	if _, err := vfs.Save(vfs.OS(), filepath.Join(dir, "a.db"), strings.NewReader("new")); err != nil {
 		t.Fatal(err)
 	}
 	left, err := fs.Glob(os.DirFS(dir), "*")
@@ -141,7 +140,7 @@ func TestSaveFailsIfItsPartIsRemoved(t *testing.T) {
 		other, err := vfs.Create(disk, path+".part", 0o600)
 		return 0, cmp.Or(err, other.Close(), disk.Remove("/backup/"+entries[0].Name()), io.EOF)
 	})
-	if err := snapfile.Save(disk, path, interfere); !errors.Is(err, fs.ErrNotExist) || holds(t, disk) != "today.db.part=" {
+	if _, err := vfs.Save(disk, path, interfere); !errors.Is(err, fs.ErrNotExist) || holds(t, disk) != "today.db.part=" {
 		t.Errorf("got error %v, and %q", err, holds(t, disk))
 	}
 }
@@ -153,7 +152,7 @@ func TestSaveBesideAnother(t *testing.T) {
 		return readerFunc(func(p []byte) (int, error) {
 			n, err := outer.Read(p)
 			if errors.Is(err, io.EOF) {
-				if err := snapfile.Save(disk, path, strings.NewReader("inner")); err != nil {
+				if _, err := vfs.Save(disk, path, strings.NewReader("inner")); err != nil {
 					t.Error(err)
 				}
 				if got := holds(t, disk); !regexp.MustCompile(`^today.db=inner today.db.\d+.part=outer$`).MatchString(got) {
@@ -163,7 +162,7 @@ func TestSaveBesideAnother(t *testing.T) {
 			return n, err
 		})
 	}
-	if err := snapfile.Save(disk, path, inner(strings.NewReader("outer"))); err != nil {
+	if _, err := vfs.Save(disk, path, inner(strings.NewReader("outer"))); err != nil {
 		t.Fatal(err)
 	}
 	if got := holds(t, disk); got != "today.db=outer" {
@@ -177,7 +176,7 @@ func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
 func TestSaveWithoutAFolder(t *testing.T) {
 	name := t.TempDir() + "/none/x.db"
-	err := snapfile.Save(vfs.OS(), name, strings.NewReader(""))
+	_, err := vfs.Save(vfs.OS(), name, strings.NewReader(""))
 	want := "could not open " + name + ".part (open " + name + ".part: "
 	if !errors.Is(err, fs.ErrNotExist) || !strings.HasPrefix(err.Error(), want) {
 		t.Errorf("got error %v, want %s", err, want)
@@ -188,7 +187,7 @@ func TestSaveWithoutAFolder(t *testing.T) {
 func TestSaveIntoADirectoryThatCannotBeSynced(t *testing.T) {
 	for cause, fails := range map[error]bool{syscall.EACCES: false, syscall.EINVAL: false, errors.ErrUnsupported: false, syscall.EIO: true} {
 		disk := newDisk(t)
-		err := snapfile.Save(vfs.NewFault(disk, vfs.Rule{Op: vfs.OpSyncDir, Err: cause}), path, strings.NewReader("new"))
+		_, err := vfs.Save(vfs.NewFault(disk, vfs.Rule{Op: vfs.OpSyncDir, Err: cause}), path, strings.NewReader("new"))
 		if got := holds(t, disk); (err != nil) != fails || got != "today.db=new" {
 			t.Errorf("%v: got error %v, and there is %q", cause, err, got)
 		}

@@ -15,8 +15,8 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/client/concurrency"
+	recipe "quoin.dev/client/experimental/recipes"
 	"quoin.dev/client/internal/standin"
-	"quoin.dev/client/recipe"
 )
 
 func TestRWMutex(t *testing.T) {
