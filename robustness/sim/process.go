@@ -16,7 +16,7 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/quoin/robustness/sim/simruntime"
 
-	"quoin.dev/server/bootstrap"
+	"quoin.dev/server/internal/base/errs"
 	"quoin.dev/server/member"
 	"quoin.dev/server/rpc"
 )
@@ -181,8 +181,8 @@ func (p *process) fail(err error) {
 
 // foundOtherCluster reports whether a start has failed because the peers have another cluster ID.
 func foundOtherCluster(err error) bool {
-	_, knownThere := errors.AsType[*bootstrap.AlreadyBootstrappedError](err)
-	return knownThere || errors.Is(err, bootstrap.ErrOtherCluster) || strings.Contains(err.Error(), "belongs to cluster")
+	_, knownThere := errors.AsType[*errs.AlreadyBootstrappedError](err)
+	return knownThere || errors.Is(err, errs.ErrPeersInOtherCluster) || strings.Contains(err.Error(), "belongs to cluster")
 }
 
 func (p *process) mayFailToStart() bool {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"quoin.dev/pkg/clusterurl"
+	"quoin.dev/server/internal/base/errs"
 	"quoin.dev/server/membership"
 )
 
@@ -29,21 +30,9 @@ const (
 var (
 	// ErrNoAnswer means that no other member returned its member list.
 	ErrNoAnswer = errors.New("could not retrieve cluster information from the given URLs")
-	// ErrOtherCluster means that the other initial members have already founded a different cluster.
-	ErrOtherCluster = errors.New("the peers in --initial-cluster already belong to another cluster")
 	// ErrIncompatible means that this member does not support the cluster version, or that no member reported one.
 	ErrIncompatible = errors.New("incompatible with current running cluster")
 )
-
-// AlreadyBootstrappedError means that the running cluster knows this member ID as one that has served before. The member has lost
-// its data. Starting it empty under the same ID could undo its votes and acknowledgements.
-type AlreadyBootstrappedError struct{ ID uint64 }
-
-func (e *AlreadyBootstrappedError) Error() string {
-	return fmt.Sprintf("member %s has already been bootstrapped; if its data is lost, remove it from the cluster, "+
-		"add it again and start it with --initial-cluster-state=existing; to rebuild the whole cluster in place, "+
-		"start all members with --initial-cluster-state=new and the same new --initial-cluster-token", membership.FormatID(e.ID))
-}
 
 // Options hold the bootstrap flags and the means to query other members.
 type Options struct {
@@ -70,28 +59,19 @@ type Options struct {
 	RetryPause time.Duration
 }
 
-// Identity holds the member ID, the cluster ID and the initial membership.
-type Identity struct {
-	MemberID  uint64
-	ClusterID uint64
-	Members   []membership.Member // by id, this one included
-	// Joins means that the cluster is running and sends its log. Otherwise this member writes the entries that add the founders.
-	Joins bool
-}
-
 // Found makes this member a founder of a new cluster. Every founder computes the same identity from the same flags.
 //
 // Peers that still run as another cluster do not prevent this. Operators rebuild a cluster in place by restarting one member at a
 // time with an empty directory and a new token. If its own cluster is running and knows this member as one that has served, or
 // under a new ID, it joins instead. Found fails if it was removed, if it cannot rejoin, or if another cluster is waiting for it.
-func Found(ctx context.Context, o Options) (Identity, error) {
+func Found(ctx context.Context, o Options) (membership.Identity, error) {
 	founders, err := o.founders(ctx)
 	if err != nil {
-		return Identity{}, err
+		return membership.Identity{}, err
 	}
 	found, own, err := o.asFounder()
 	if err != nil {
-		return Identity{}, err
+		return membership.Identity{}, err
 	}
 	identity, running := found, false // running: a peer belongs to the cluster that the flags describe
 	var refusal error
@@ -111,11 +91,11 @@ func Found(ctx context.Context, o Options) (Identity, error) {
 			}
 		case running:
 		case own.ID != o.OwnID && slices.ContainsFunc(r.members, func(m membership.Member) bool { return m.ID == own.ID && hasServed(m) }):
-			refusal = &AlreadyBootstrappedError{own.ID}
+			refusal = &errs.AlreadyBootstrappedError{ID: own.ID}
 			return nil
 		default:
 			if former, served := o.servedIn(ctx, r); served && own.ID != o.OwnID && o.hasTokenOf(r) {
-				refusal = &AlreadyBootstrappedError{former.ID} // it was added, so its ID does not follow from the flags
+				refusal = &errs.AlreadyBootstrappedError{ID: former.ID} // it was added, so its ID does not follow from the flags
 				return nil
 			}
 			refusal = cmp.Or(refusal, o.checkNotExpected(ctx, found, own, r))
@@ -123,19 +103,19 @@ func Found(ctx context.Context, o Options) (Identity, error) {
 		return errKeepLooking
 	})
 	if refusal != nil {
-		return Identity{}, refusal
+		return membership.Identity{}, refusal
 	}
 	return identity, nil
 }
 
 // asFounder returns the identity that the flags describe, and this member's entry in it. The flags must list this member.
-func (o Options) asFounder() (Identity, membership.Member, error) {
+func (o Options) asFounder() (membership.Identity, membership.Member, error) {
 	members, err := membership.ParseInitialCluster(o.InitialCluster, o.Token)
 	if err != nil {
-		return Identity{}, membership.Member{}, err
+		return membership.Identity{}, membership.Member{}, err
 	}
 	own := members[slices.IndexFunc(members, func(m membership.Member) bool { return m.Name == o.Name })]
-	return Identity{MemberID: own.ID, ClusterID: membership.ClusterID(membership.IDs(members)), Members: members}, own, nil
+	return membership.Identity{MemberID: own.ID, ClusterID: membership.ClusterID(membership.IDs(members)), Members: members}, own, nil
 }
 
 // errKeepLooking rejects a response because another peer may know better: it may belong to the new cluster already, or have applied
@@ -146,7 +126,7 @@ var errKeepLooking = errors.New("another peer may have a newer member list")
 func hasServed(m membership.Member) bool { return len(m.ClientURLs) > 0 }
 
 // checkNotExpected returns an error if another cluster is serving and is waiting for this member to start.
-func (o Options) checkNotExpected(ctx context.Context, found Identity, own membership.Member, r remoteCluster) error {
+func (o Options) checkNotExpected(ctx context.Context, found membership.Identity, own membership.Member, r remoteCluster) error {
 	if !slices.ContainsFunc(r.members, hasServed) {
 		return nil
 	}
@@ -160,26 +140,26 @@ func (o Options) checkNotExpected(ctx context.Context, found Identity, own membe
 	theirs := membership.FormatID(r.clusterID)
 	if r.members[i].Name == "" {
 		return fmt.Errorf("%w: this member was added to the running cluster %s; "+
-			"start it with --initial-cluster-state=existing and the --initial-cluster that `member add` printed", ErrOtherCluster, theirs)
+			"start it with --initial-cluster-state=existing and the --initial-cluster that `member add` printed", errs.ErrPeersInOtherCluster, theirs)
 	}
 	return fmt.Errorf("%w: the flags describe cluster %s, but the peers run cluster %s, which is waiting for this member; "+
-		"start all initial members with the same --initial-cluster and --initial-cluster-token", ErrOtherCluster,
+		"start all initial members with the same --initial-cluster and --initial-cluster-token", errs.ErrPeersInOtherCluster,
 		membership.FormatID(found.ClusterID), theirs)
 }
 
 // Join returns the identity that a running cluster assigned to this member when it was added. It fails if this member has served
 // before and cannot rejoin. If the cluster is being rebuilt in place with a new token, this member is one of its founders.
-func Join(ctx context.Context, o Options) (Identity, error) {
+func Join(ctx context.Context, o Options) (membership.Identity, error) {
 	founders, err := o.founders(ctx)
 	if err != nil {
-		return Identity{}, err
+		return membership.Identity{}, err
 	}
 	running, own, err := o.findCluster(ctx, founders)
 	if errors.Is(err, errRebuilding) {
 		identity, _, err := o.asFounder()
 		return identity, err
 	} else if err != nil {
-		return Identity{}, err
+		return membership.Identity{}, err
 	}
 	learners := 0
 	for _, m := range running.members {
@@ -188,12 +168,12 @@ func Join(ctx context.Context, o Options) (Identity, error) {
 		}
 	}
 	if learners > o.MaxLearners {
-		return Identity{}, membership.ErrTooManyLearners
+		return membership.Identity{}, membership.ErrTooManyLearners
 	}
 	if err := o.checkCompatible(ctx, running.members, own.ID); err != nil {
-		return Identity{}, err
+		return membership.Identity{}, err
 	}
-	return Identity{MemberID: own.ID, ClusterID: running.clusterID, Members: running.members, Joins: true}, nil
+	return membership.Identity{MemberID: own.ID, ClusterID: running.clusterID, Members: running.members, Joins: true}, nil
 }
 
 // errFounding means that a cluster is waiting for this member and has never served.
@@ -223,7 +203,7 @@ func (o Options) findCluster(ctx context.Context, founders clusterurl.Founders) 
 		found, err = o.fetchMembers(ctx, others(founders, o.Name), func(r remoteCluster) error {
 			// The flags of a member that joined long ago need not list the present members.
 			if former, ok := o.servedIn(ctx, r); ok {
-				lost, oldToken = &AlreadyBootstrappedError{former.ID}, oldToken || o.hasTokenOf(r)
+				lost, oldToken = &errs.AlreadyBootstrappedError{ID: former.ID}, oldToken || o.hasTokenOf(r)
 				if _, err := o.takeOver(r, former); err == nil && rejoin == nil {
 					rejoin = &r
 				}
@@ -244,7 +224,7 @@ func (o Options) findCluster(ctx context.Context, founders clusterurl.Founders) 
 			case own.ID == o.OwnID:
 				return nil
 			case served[own.ID]:
-				lost = &AlreadyBootstrappedError{own.ID}
+				lost = &errs.AlreadyBootstrappedError{ID: own.ID}
 				return lost
 			case !slices.ContainsFunc(r.members, hasServed):
 				founding, founder = r, own

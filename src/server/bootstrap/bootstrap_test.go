@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"quoin.dev/server/bootstrap"
+	"quoin.dev/server/internal/base/errs"
 	"quoin.dev/server/membership"
 )
 
@@ -145,7 +146,7 @@ func TestFoundRefusesAMemberThatHasServedBefore(t *testing.T) {
 	}
 	r.members[0].ClientURLs = []string{"http://127.0.0.1:3"}
 	_, err = bootstrap.Found(t.Context(), o)
-	var already *bootstrap.AlreadyBootstrappedError
+	var already *errs.AlreadyBootstrappedError
 	if !errors.As(err, &already) || already.ID != id || !strings.HasPrefix(err.Error(), "member "+membership.FormatID(id)+" has already been bootstrapped") {
 		t.Errorf("got %v", err)
 	}
@@ -178,7 +179,7 @@ func TestFoundBesideAnotherCluster(t *testing.T) {
 		switch {
 		case tt.want == "" && (err != nil || got.ClusterID != ours):
 			t.Errorf("beside a cluster %s: got %+v, %v", tt.name, got, err)
-		case tt.want != "" && (!errors.Is(err, bootstrap.ErrOtherCluster) || !strings.Contains(err.Error(), tt.want) || !strings.Contains(err.Error(), "cafe")):
+		case tt.want != "" && (!errors.Is(err, errs.ErrPeersInOtherCluster) || !strings.Contains(err.Error(), tt.want) || !strings.Contains(err.Error(), "cafe")):
 			t.Errorf("beside a cluster %s: got %v", tt.name, err)
 		}
 	}
@@ -208,7 +209,7 @@ func TestFoundHearsItsOwnClusterBesideAnother(t *testing.T) {
 		for i := range same.members {
 			same.members[i].ClientURLs = []string{"http://c"}
 		}
-		if _, err := bootstrap.Found(t.Context(), o); !errors.As(err, new(*bootstrap.AlreadyBootstrappedError)) {
+		if _, err := bootstrap.Found(t.Context(), o); !errors.As(err, new(*errs.AlreadyBootstrappedError)) {
 			t.Errorf("%s cluster slow: got %v", slow, err)
 		}
 	}
@@ -242,7 +243,7 @@ func TestJoinBesideOneThatKnowsAFormerMember(t *testing.T) {
 			continue
 		}
 		present.members = members(0x33, false) // it has not heard that this member has served
-		if _, err := bootstrap.Join(t.Context(), o); !errors.As(err, new(*bootstrap.AlreadyBootstrappedError)) {
+		if _, err := bootstrap.Join(t.Context(), o); !errors.As(err, new(*errs.AlreadyBootstrappedError)) {
 			t.Errorf("got %v", err)
 		}
 	}
@@ -283,7 +284,7 @@ func TestJoinBesideOneThatIsFounded(t *testing.T) {
 			}
 			o.Token = tt.token
 			got, err := bootstrap.Join(t.Context(), o)
-			if got.MemberID != tt.want || tt.want == 0 && !errors.As(err, new(*bootstrap.AlreadyBootstrappedError)) {
+			if got.MemberID != tt.want || tt.want == 0 && !errors.As(err, new(*errs.AlreadyBootstrappedError)) {
 				t.Errorf("%s, slow %v: got %+v, %v", tt.name, slow, got, err)
 			}
 		}

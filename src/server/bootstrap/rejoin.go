@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"quoin.dev/server/internal/base/errs"
 	"quoin.dev/server/membership"
 )
 
@@ -36,17 +37,17 @@ func (o Options) describes(r remoteCluster) bool {
 }
 
 // takeOver returns the identity of an entry in a running cluster. If that member has served, it has lost its data and must rejoin.
-func (o Options) takeOver(r remoteCluster, own membership.Member) (Identity, error) {
+func (o Options) takeOver(r remoteCluster, own membership.Member) (membership.Identity, error) {
 	if own.ID != o.OwnID && hasServed(own) && !(o.Rejoin && r.rejoins) {
 		// The leader relies on what this member has acknowledged, and a vote without that log could undo it (etcd#21178).
-		return Identity{}, &AlreadyBootstrappedError{own.ID}
+		return membership.Identity{}, &errs.AlreadyBootstrappedError{ID: own.ID}
 	}
-	return Identity{MemberID: own.ID, ClusterID: r.clusterID, Members: r.members, Joins: true}, nil
+	return membership.Identity{MemberID: own.ID, ClusterID: r.clusterID, Members: r.members, Joins: true}, nil
 }
 
 // placeIn decides how a founder starts whose cluster is already running. Its founding ID may have been removed since, and a successor
 // may have been added at its URLs. final is false if a peer with a newer member list could change the result.
-func (o Options) placeIn(ctx context.Context, r remoteCluster, found Identity) (identity Identity, final bool, err error) {
+func (o Options) placeIn(ctx context.Context, r remoteCluster, found membership.Identity) (identity membership.Identity, final bool, err error) {
 	if i := slices.IndexFunc(r.members, func(m membership.Member) bool { return m.ID == found.MemberID }); i >= 0 {
 		if found.MemberID == o.OwnID || !hasServed(r.members[i]) {
 			return found, true, nil
@@ -61,6 +62,6 @@ func (o Options) placeIn(ctx context.Context, r remoteCluster, found Identity) (
 	if !slices.ContainsFunc(r.members, hasServed) {
 		return found, false, nil // it is still reading the entries that add the founders
 	}
-	return Identity{}, false, fmt.Errorf("member %s was removed from cluster %s: add it again with `quoinctl member add %s --peer-urls %s`, "+
+	return membership.Identity{}, false, fmt.Errorf("member %s was removed from cluster %s: add it again with `quoinctl member add %s --peer-urls %s`, "+
 		"then start it again", membership.FormatID(found.MemberID), membership.FormatID(r.clusterID), o.Name, strings.Join(o.AdvertisePeerURLs, ","))
 }

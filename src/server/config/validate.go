@@ -11,8 +11,10 @@ import (
 	"strings"
 
 	"quoin.dev/server/auth/token"
-	"quoin.dev/server/internal/limits/memlimit"
 )
+
+// minMemoryBudgetBytes is the least with which a member works.
+const minMemoryBudgetBytes = 64 << 20
 
 // Validate refuses settings that contradict each other, or that no member could run with. Whether --initial-cluster fits
 // this member is not checked here: it only matters for a member without data, so the bootstrap does it.
@@ -188,8 +190,8 @@ func (c *Config) validateLimits() error {
 		return errors.New("--max-apply-lag must be >0")
 	case c.Limits.MaxRequestBytes == 0:
 		return errors.New("--max-request-bytes must be >0")
-	case c.Limits.MemoryBudgetBytes != 0 && c.Limits.MemoryBudgetBytes < memlimit.MinBytes:
-		return fmt.Errorf("--memory-budget-bytes must be 0 or at least %d (set to %d)", memlimit.MinBytes, c.Limits.MemoryBudgetBytes)
+	case c.Limits.MemoryBudgetBytes != 0 && c.Limits.MemoryBudgetBytes < minMemoryBudgetBytes:
+		return fmt.Errorf("--memory-budget-bytes must be 0 or at least %d (set to %d)", minMemoryBudgetBytes, c.Limits.MemoryBudgetBytes)
 	case c.MemoryMlock && runtime.GOOS == "windows":
 		return errors.New("--memory-mlock is not supported on Windows")
 	case c.Tracing.Enabled && (c.Tracing.SamplingRate < 0 || c.Tracing.SamplingRate > 1_000_000):

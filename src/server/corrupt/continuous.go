@@ -24,7 +24,7 @@ const (
 	findingPause = time.Minute
 )
 
-// continuous compares the running hashes and the State whenever entries have been applied. One goroutine owns it.
+// continuous compares the running hashes and the apply.Digest whenever entries have been applied. One goroutine owns it.
 //
 // It runs thousands of times as often as the other checks, and so meets every race with restarts, snapshots and compactions. Wrong data
 // stays wrong, so it acts only on a difference that two rounds in a row show.
@@ -211,7 +211,7 @@ func (k *continuous) report(ctx context.Context, r *continuousRound, diverged []
 	}
 }
 
-// diverged returns the members whose keys or State differ from the majority's, and unknownMember for a tie.
+// diverged returns the members whose keys or apply.Digest differ from the majority's, and unknownMember for a tie.
 func (r *continuousRound) diverged() []uint64 {
 	all := slices.Concat(r.keys.diverged(), r.states.diverged())
 	slices.Sort(all)

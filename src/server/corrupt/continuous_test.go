@@ -11,6 +11,8 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"quoin.dev/server/apply"
+	"quoin.dev/server/internal/base/errs"
 	"quoin.dev/storage/mvcc"
 )
 
@@ -24,7 +26,7 @@ type busyWorld struct {
 	writing bool // each look at applied finds a new entry
 	leader  uint64
 	etcd    []uint64
-	states  map[uint64]State
+	states  map[uint64]apply.Digest
 	reads   int // of a whole database
 }
 
@@ -51,12 +53,14 @@ func (w *busyWorld) host() Host {
 			return w.applied
 		})
 	}
-	h.State = func(uint64) (State, error) { return get(w.world, func() State { return w.states[1] }), nil }
-	h.AskState = func(_ context.Context, id, _ uint64) (s State, err error) {
+	h.State = func(uint64) (apply.Digest, error) {
+		return get(w.world, func() apply.Digest { return w.states[1] }), nil
+	}
+	h.AskState = func(_ context.Context, id, _ uint64) (s apply.Digest, err error) {
 		w.set(func() {
 			state, applied := w.states[id]
 			if s = state; slices.Contains(w.etcd, id) {
-				err = ErrNoState
+				err = errs.ErrNoState
 			} else if !applied {
 				err = errors.New("down or behind")
 			}
@@ -79,7 +83,7 @@ func (w *busyWorld) takeDown(id uint64) {
 func compareContinuously(t *testing.T, name string, prepare func(*busyWorld), f func(*WithT, *busyWorld)) {
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			w := &busyWorld{world: three(1, 1, 1), applied: 1, leader: 1, states: map[uint64]State{1: {}, 2: {}, 3: {}}}
+			w := &busyWorld{world: three(1, 1, 1), applied: 1, leader: 1, states: map[uint64]apply.Digest{1: {}, 2: {}, 3: {}}}
 			prepare(w)
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
@@ -97,7 +101,7 @@ func TestWrongDataIsFoundWithinSeconds(t *testing.T) {
 	}{
 		"a follower's value": {prepare: func(w *busyWorld) { w.hashes[3] = same(2) }, alarms: []uint64{3}},
 		"the leader's value": {prepare: func(w *busyWorld) { w.hashes[1] = same(2) }, alarms: []uint64{1}, differs: true},
-		"a follower's users": {prepare: func(w *busyWorld) { w.states[2] = State{Auth: 1} }, alarms: []uint64{2}},
+		"a follower's users": {prepare: func(w *busyWorld) { w.states[2] = apply.Digest{Auth: 1} }, alarms: []uint64{2}},
 		"a follower's extra write": {
 			prepare: func(w *busyWorld) {
 				w.hashes[3] = mvcc.HashKV{Hash: 1, CompactRevision: 5, HashRevision: 10, Revision: 11}
@@ -169,7 +173,7 @@ func TestNothingIsComparedWhileNothingIsApplied(t *testing.T) {
 func TestPeerThatReturnsToAnIdleClusterIsCompared(t *testing.T) {
 	compareContinuously(t, "wrong", func(w *busyWorld) { w.takeDown(3) }, func(g *WithT, w *busyWorld) {
 		w.pass(time.Hour)
-		w.set(func() { w.hashes[3], w.states[3] = same(2), State{} })
+		w.set(func() { w.hashes[3], w.states[3] = same(2), apply.Digest{} })
 		w.pass(2 * runningInterval)
 		g.Expect(w.alarms).To(Equal([]uint64{3}))
 	})
@@ -223,7 +227,7 @@ func TestContinuousTieWaitsForTheMissingVoter(t *testing.T) {
 		compareContinuously(t, name, func(w *busyWorld) { w.hashes[2] = same(2); w.takeDown(3) }, func(g *WithT, w *busyWorld) {
 			w.pass(2 * runningInterval)
 			if c.returns {
-				w.set(func() { w.hashes[3], w.states[3] = same(1), State{} })
+				w.set(func() { w.hashes[3], w.states[3] = same(1), apply.Digest{} })
 			}
 			w.pass(30 * time.Second)
 			g.Expect(w.alarms).To(Equal(c.alarms))
@@ -232,7 +236,7 @@ func TestContinuousTieWaitsForTheMissingVoter(t *testing.T) {
 }
 
 func TestAdvisoryDifferenceIsLoggedOnce(t *testing.T) {
-	compareContinuously(t, "salts", func(w *busyWorld) { w.writing, w.states[2] = true, State{Advisory: 1} }, func(g *WithT, w *busyWorld) {
+	compareContinuously(t, "salts", func(w *busyWorld) { w.writing, w.states[2] = true, apply.Digest{Advisory: 1} }, func(g *WithT, w *busyWorld) {
 		w.pass(time.Hour)
 		g.Expect(w.logged()).To(HaveExactElements(HavePrefix("a peer has other password hashes")))
 		g.Expect(w.alarms).To(BeEmpty())

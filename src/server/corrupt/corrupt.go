@@ -19,14 +19,13 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/server/apply"
+	"quoin.dev/server/internal/base/errs"
 	"quoin.dev/storage/mvcc"
 )
 
-// ErrDiffers means that this member's data differs from that of the other members.
-var ErrDiffers = errors.New("etcdserver: this member's data is inconsistent with its peers; use another endpoint")
-
-// ErrOutvoted is ErrDiffers, if a majority of all voters agrees on other data, in its keys and its State alike.
-var ErrOutvoted = fmt.Errorf("%w", ErrDiffers)
+// ErrOutvoted is errs.ErrDiffers, if a majority of all voters agrees on other data, in its keys and its apply.Digest alike.
+var ErrOutvoted = fmt.Errorf("%w", errs.ErrDiffers)
 
 // Host gives the checker access to the local member and its peers.
 type Host struct {
@@ -45,11 +44,11 @@ type Host struct {
 	// RunningHash and AskRunning are like Hash and Ask, but need not read the database. They default to those.
 	RunningHash func(revision int64) (mvcc.HashKV, error)
 	AskRunning  func(ctx context.Context, member uint64, revision int64) (mvcc.HashKV, error)
-	// Applied returns the last applied raft index. State returns the local state at an index up to that, and AskState another
-	// member's. If State is nil, only keys are compared.
+	// Applied returns the last applied raft index. apply.Digest returns the local state at an index up to that, and AskState another
+	// member's. If apply.Digest is nil, only keys are compared.
 	Applied  func() uint64
-	State    func(index uint64) (State, error)
-	AskState func(ctx context.Context, member, index uint64) (State, error)
+	State    func(index uint64) (apply.Digest, error)
+	AskState func(ctx context.Context, member, index uint64) (apply.Digest, error)
 	// ReadIndex returns when everything that is committed at the time of the call is applied here.
 	ReadIndex func(context.Context) error
 	// Leads reports whether this member leads.
@@ -79,7 +78,7 @@ type Options struct {
 	CompactionInterval time.Duration
 	// FullInterval is the time between comparisons for which the members read their whole databases. 0 disables them.
 	FullInterval time.Duration
-	// RunningInterval is the least time between comparisons of the running hashes and the State. 0 disables them.
+	// RunningInterval is the least time between comparisons of the running hashes and the apply.Digest. 0 disables them.
 	RunningInterval time.Duration
 }
 

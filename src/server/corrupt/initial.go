@@ -13,6 +13,8 @@ import (
 
 	"quoin.dev/storage/mvcc"
 
+	"quoin.dev/server/apply"
+	"quoin.dev/server/internal/base/errs"
 	"quoin.dev/server/internal/base/sleep"
 )
 
@@ -26,7 +28,7 @@ const (
 )
 
 // Initial compares this member with its peers before it serves requests. It returns nil once a majority of the voters has the same
-// data, and ErrDiffers once a majority agrees on other data. Anything else, such as a peer that does not respond or a tie that no
+// data, and errs.ErrDiffers once a majority agrees on other data. Anything else, such as a peer that does not respond or a tie that no
 // earlier revision breaks, decides nothing: Initial then tries again until ctx ends.
 func (c *Checker) Initial(ctx context.Context) error {
 	for {
@@ -64,7 +66,7 @@ func (c *Checker) CompareWith(ctx context.Context, peer uint64, patience time.Du
 	return pair.Initial(ctx)
 }
 
-// othersAgree reports whether a majority of the voters agrees on other data than this member's, in keys and State alike.
+// othersAgree reports whether a majority of the voters agrees on other data than this member's, in keys and apply.Digest alike.
 func (c *Checker) othersAgree(ctx context.Context) bool {
 	revision, err := c.h.Revision()
 	r, failed := c.collectStates(ctx, c.h.Applied(), c.o.Patience, false) // first, since peers wait for the index but not for the revision
@@ -76,7 +78,7 @@ func (c *Checker) othersAgree(ctx context.Context) bool {
 	}
 	type data struct {
 		keys
-		State
+		apply.Digest
 	}
 	v, _ := c.tally(ctx, revision, 2*c.o.Patience, false)
 	if next, _ := c.nextRevision(revision, v); next != revision {
@@ -85,7 +87,7 @@ func (c *Checker) othersAgree(ctx context.Context) bool {
 	all := map[uint64]data{}
 	for id, k := range v.keys {
 		if s, responded := r.values[id]; responded {
-			all[id] = data{k, s.binding()}
+			all[id] = data{k, binding(s)}
 		}
 	}
 	return count(c.h.ID, c.voters(), all, nil).verdict == outvoted
@@ -107,7 +109,7 @@ func (c *Checker) repeat(ctx context.Context, next round, maxPause time.Duration
 		case b.verdict == outvoted:
 			return ErrOutvoted
 		case b.verdict == outnumbered:
-			return ErrDiffers
+			return errs.ErrDiffers
 		case b.verdict == undecided && b.voters > 0 && time.Since(begun) > c.o.Patience/3:
 			c.undecided(false, "only %d of %d voting members could be compared. Start the members that are down, then run `quoinctl status`",
 				b.agreeing+b.excused, b.voters)

@@ -9,6 +9,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"quoin.dev/server/internal/base/errs"
 	"quoin.dev/storage/mvcc"
 )
 
@@ -37,7 +38,7 @@ func TestInitial(t *testing.T) {
 		disputed bool
 	}{
 		"equal":                            {hashes: [3]uint32{1, 1, 1}},
-		"this one differs":                 {hashes: [3]uint32{2, 1, 1}, want: ErrDiffers},
+		"this one differs":                 {hashes: [3]uint32{2, 1, 1}, want: errs.ErrDiffers},
 		"another differs":                  {hashes: [3]uint32{1, 1, 2}},
 		"all differ":                       {hashes: [3]uint32{1, 2, 3}, want: undecided, disputed: true},
 		"one is down and the other agrees": {hashes: [3]uint32{1, 1, 1}, prepare: down(2)},
@@ -45,16 +46,16 @@ func TestInitial(t *testing.T) {
 		"one against one, until the third agrees": {hashes: [3]uint32{1, 1, 2}, prepare: down(2), disputed: true, took: time.Minute,
 			later: func(w *world) { w.hashes[2] = same(1) }},
 		"one against one, until the third disagrees": {hashes: [3]uint32{1, 1, 2}, prepare: down(2), disputed: true, took: time.Minute,
-			later: func(w *world) { w.hashes[2] = same(2) }, want: ErrDiffers},
+			later: func(w *world) { w.hashes[2] = same(2) }, want: errs.ErrDiffers},
 		"no comparison succeeds":                {hashes: [3]uint32{1, 1, 1}, prepare: down(2, 3), want: undecided},
 		"compacted all the time":                {hashes: [3]uint32{1, 1, 1}, prepare: down(1), want: undecided},
-		"the others have more revisions":        {hashes: [3]uint32{1, 1, 1}, prepare: ahead, want: ErrDiffers, disputed: true},
+		"the others have more revisions":        {hashes: [3]uint32{1, 1, 1}, prepare: ahead, want: errs.ErrDiffers, disputed: true},
 		"learners do not outvote a voter":       {hashes: [3]uint32{1, 2, 2}, voters: []uint64{1}},
-		"a learner needs the voters":            {hashes: [3]uint32{1, 2, 1}, voters: []uint64{2}, want: ErrDiffers},
+		"a learner needs the voters":            {hashes: [3]uint32{1, 2, 1}, voters: []uint64{2}, want: errs.ErrDiffers},
 		"a majority need not wait for the rest": {hashes: [3]uint32{1, 1, 1}, prepare: func(w *world) { w.slow[3] = 2 * time.Hour }},
 		"a slow peer gets more time": {hashes: [3]uint32{1, 1, 1}, took: 52 * time.Second,
 			prepare: func(w *world) { delete(w.hashes, 2); w.slow[3] = 24 * time.Second }},
-		"a large store takes longer, and the others may": {hashes: [3]uint32{2, 1, 1}, took: 55 * time.Second, want: ErrDiffers,
+		"a large store takes longer, and the others may": {hashes: [3]uint32{2, 1, 1}, took: 55 * time.Second, want: errs.ErrDiffers,
 			prepare: func(w *world) { w.slow[1], w.slow[2], w.slow[3] = 30*time.Second, 50*time.Second, 55*time.Second }},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -10,33 +10,19 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"quoin.dev/server/apply"
+	"quoin.dev/server/internal/base/errs"
 )
 
-// Errors of Host.State and Host.AskState.
-var (
-	// ErrNoState means that a peer does not compare states. It is an etcd member or an older release.
-	ErrNoState = errors.New("the member compares only keys")
-	// ErrStateForgotten means that the member knows only later states.
-	ErrStateForgotten = errors.New("the member no longer has the state at this raft index")
-)
-
-// State holds checksums of what the hash of the keys leaves out, at one raft index.
-type State struct {
-	Auth    uint64 `json:"auth"`
-	Leases  uint64 `json:"leases"`
-	Members uint64 `json:"members"`
-	Alarms  uint64 `json:"alarms"`
-	// Advisory covers what etcd may leave different on healthy members. A difference is only logged.
-	Advisory uint64 `json:"advisory"`
-}
-
-func (s State) binding() State {
+// binding returns the parts of a digest whose difference counts.
+func binding(s apply.Digest) apply.Digest {
 	s.Advisory = 0
 	return s
 }
 
 // differences names the binding parts that differ.
-func (s State) differences(other State) (parts []string) {
+func differences(s, other apply.Digest) (parts []string) {
 	for i, name := range [...]string{"auth", "leases", "members", "alarms"} {
 		if [...]uint64{s.Auth, s.Leases, s.Members, s.Alarms}[i] != [...]uint64{other.Auth, other.Leases, other.Members, other.Alarms}[i] {
 			parts = append(parts, name)
@@ -52,23 +38,25 @@ const stateGrace = 500 * time.Millisecond
 // stateRound is what the members reported for one raft index.
 type stateRound struct {
 	index uint64
-	responses[State]
+	responses[apply.Digest]
 	ballot
 }
 
 // keysOnly reports whether a peer has responded that it does not compare states.
-func (r *stateRound) keysOnly(member uint64) bool { return errors.Is(r.errors[member], ErrNoState) }
+func (r *stateRound) keysOnly(member uint64) bool {
+	return errors.Is(r.errors[member], errs.ErrNoState)
+}
 
 // countStates counts the binding parts. A member that compares only keys is excused.
-func (c *Checker) countStates(own State, got responses[State]) ballot {
-	binding, excused := map[uint64]State{c.h.ID: own.binding()}, map[uint64]bool{}
+func (c *Checker) countStates(own apply.Digest, got responses[apply.Digest]) ballot {
+	states, excused := map[uint64]apply.Digest{c.h.ID: binding(own)}, map[uint64]bool{}
 	for id, s := range got.values {
-		binding[id] = s.binding()
+		states[id] = binding(s)
 	}
 	for id, err := range got.errors {
-		excused[id] = errors.Is(err, ErrNoState)
+		excused[id] = errors.Is(err, errs.ErrNoState)
 	}
-	return count(c.h.ID, c.voters(), binding, excused)
+	return count(c.h.ID, c.voters(), states, excused)
 }
 
 // collectStates requests the state at index from all peers. With brief, it returns as soon as the voters confirm the local one.
@@ -78,8 +66,8 @@ func (c *Checker) collectStates(ctx context.Context, index uint64, timeout time.
 		return nil, err
 	}
 	begun := time.Now()
-	ask := func(ctx context.Context, id uint64) (State, error) { return c.h.AskState(ctx, id, index) }
-	got := collect(ctx, c.h.Others(), ask, func(got responses[State]) time.Duration {
+	ask := func(ctx context.Context, id uint64) (apply.Digest, error) { return c.h.AskState(ctx, id, index) }
+	got := collect(ctx, c.h.Others(), ask, func(got responses[apply.Digest]) time.Duration {
 		switch b := c.countStates(own, got); {
 		case brief && b.prevails:
 			return 0
@@ -92,7 +80,7 @@ func (c *Checker) collectStates(ctx context.Context, index uint64, timeout time.
 	return &stateRound{index, got, c.countStates(own, got)}, nil
 }
 
-// stateRounds returns the rounds that compare the State.
+// stateRounds returns the rounds that compare the apply.Digest.
 func (c *Checker) stateRounds() round {
 	var index uint64
 	forgotten := true
@@ -101,14 +89,14 @@ func (c *Checker) stateRounds() round {
 			index = c.h.Applied()
 		}
 		r, err := c.collectStates(ctx, index, min(patience, 4*c.o.Patience), true) // a silent peer must not delay the next round for long
-		forgotten = errors.Is(err, ErrStateForgotten)
+		forgotten = errors.Is(err, errs.ErrStateForgotten)
 		if forgotten {
 			return ballot{}, nil
 		}
 		if err := cmp.Or(ctx.Err(), err); err != nil {
 			return ballot{}, err
 		}
-		forgotten = errors.Is(errors.Join(slices.Collect(maps.Values(r.errors))...), ErrStateForgotten)
+		forgotten = errors.Is(errors.Join(slices.Collect(maps.Values(r.errors))...), errs.ErrStateForgotten)
 		if r.verdict == disputed {
 			c.undecided(true, "its users, roles, leases, members or alarms differ from a peer's, and too few quoin members respond to "+
 				"decide which are correct. Start the members that are down before you change any data directory")
@@ -140,7 +128,7 @@ func (c *Checker) logStates(r *stateRound) {
 
 func (c *Checker) logState(r *stateRound, peer uint64) {
 	logger := c.h.Logger.With(zap.String("member-id", fmt.Sprintf("%x", peer)), zap.Uint64("raft-index", r.index))
-	if parts := r.values[c.h.ID].differences(r.values[peer]); len(parts) > 0 {
+	if parts := differences(r.values[c.h.ID], r.values[peer]); len(parts) > 0 {
 		logger.Error("found data inconsistency with a peer outside the keys", zap.Strings("different-parts", parts))
 	} else {
 		logger.Warn("a peer has other password hashes, another auth revision or other member attributes; older etcd releases leave " +

@@ -9,6 +9,9 @@ import (
 	"time"
 
 	. "github.com/onsi/gomega"
+
+	"quoin.dev/server/apply"
+	"quoin.dev/server/internal/base/errs"
 )
 
 // stateHost has equal keys everywhere. Each letter of members is one member, starting with this one: a and b and c are states, A is a
@@ -21,32 +24,32 @@ func stateHost(w *world, members string) Host {
 	}
 	h.Others = func() []uint64 { return others }
 	h.Applied = func() uint64 { applied++; return applied }
-	h.AskState = func(ctx context.Context, id, index uint64) (State, error) {
+	h.AskState = func(ctx context.Context, id, index uint64) (apply.Digest, error) {
 		switch letter := members[id-1]; {
 		case letter == 'e':
-			return State{}, ErrNoState
+			return apply.Digest{}, errs.ErrNoState
 		case letter == '-':
-			return State{}, errors.New("down")
+			return apply.Digest{}, errors.New("down")
 		case letter == '?':
 			<-ctx.Done()
-			return State{}, ctx.Err()
+			return apply.Digest{}, ctx.Err()
 		case letter == 's':
 			select {
 			case <-time.After(patience + time.Second):
-				return State{Leases: 'a'}, nil
+				return apply.Digest{Leases: 'a'}, nil
 			case <-ctx.Done():
-				return State{}, ctx.Err()
+				return apply.Digest{}, ctx.Err()
 			}
 		case letter == 'f' && index == 1:
-			return State{}, ErrStateForgotten
+			return apply.Digest{}, errs.ErrStateForgotten
 		case letter == 'f', letter == 'A':
-			return State{Leases: 'a', Advisory: 1}, nil
+			return apply.Digest{Leases: 'a', Advisory: 1}, nil
 		default:
 			time.Sleep(time.Millisecond) // slower than an etcd member's refusal
-			return State{Leases: uint64(letter)}, nil
+			return apply.Digest{Leases: uint64(letter)}, nil
 		}
 	}
-	h.State = func(uint64) (State, error) { return State{Leases: uint64(members[0])}, nil }
+	h.State = func(uint64) (apply.Digest, error) { return apply.Digest{Leases: uint64(members[0])}, nil }
 	return h
 }
 
@@ -65,12 +68,12 @@ func TestStateComparison(t *testing.T) {
 		"af-":   {},
 		"a--":   {initial: undecided},
 		"aab":   {alarms: []uint64{3}},
-		"baa":   {ErrDiffers, []uint64{1}},
+		"baa":   {errs.ErrDiffers, []uint64{1}},
 		"ab-":   {undecided, unknown},
 		"abe":   {undecided, unknown},
 		"abc":   {undecided, unknown},
 		"aabee": {alarms: []uint64{3}},
-		"baaee": {ErrDiffers, []uint64{1}},
+		"baaee": {errs.ErrDiffers, []uint64{1}},
 		"baa--": {undecided, unknown},
 	} {
 		t.Run(members, func(t *testing.T) {
@@ -89,7 +92,7 @@ func TestStateComparison(t *testing.T) {
 				g.Expect(w.alarms).To(BeEmpty())
 				checker.checkState(t.Context())
 				g.Expect(w.alarms).To(Equal(c.alarms))
-				g.Expect(w.differs == 1).To(Equal(errors.Is(c.initial, ErrDiffers)))
+				g.Expect(w.differs == 1).To(Equal(errors.Is(c.initial, errs.ErrDiffers)))
 				time.Sleep(time.Second) // for the responses that nobody waits for
 			})
 		})
@@ -138,9 +141,9 @@ func TestStateIsComparedSoonAfterAPeerReturns(t *testing.T) {
 		g, w := NewWithT(t), three(1, 1, 1)
 		host := stateHost(w, "aa-")
 		ask := host.AskState
-		host.AskState = func(ctx context.Context, id, index uint64) (State, error) {
+		host.AskState = func(ctx context.Context, id, index uint64) (apply.Digest, error) {
 			if time.Since(w.begun) < time.Hour {
-				return State{}, errors.New("down")
+				return apply.Digest{}, errors.New("down")
 			}
 			return ask(ctx, id, index)
 		}
@@ -202,9 +205,9 @@ func TestIndexChangesOnlyIfAStateIsForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, host := NewWithT(t), stateHost(three(1, 1, 1), "a--")
 		var indexes []uint64
-		host.State = func(index uint64) (State, error) {
+		host.State = func(index uint64) (apply.Digest, error) {
 			indexes = append(indexes, index)
-			return State{}, []error{ErrStateForgotten, nil, nil, io.EOF}[len(indexes)-1]
+			return apply.Digest{}, []error{errs.ErrStateForgotten, nil, nil, io.EOF}[len(indexes)-1]
 		}
 		g.Expect(decide(t, New(host, Options{Patience: patience}).Initial)).To(MatchError(io.EOF))
 		g.Expect(indexes).To(Equal([]uint64{1, 2, 2, 2}))
@@ -215,7 +218,7 @@ func TestMemberWithoutItsOwnStateReachesNoVerdict(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, w := NewWithT(t), three(2, 1, 1)
 		host := stateHost(w, "baa")
-		host.State = func(uint64) (State, error) { return State{}, io.EOF }
+		host.State = func(uint64) (apply.Digest, error) { return apply.Digest{}, io.EOF }
 		checker := New(host, Options{Patience: patience})
 		checker.checkState(t.Context())
 		g.Expect(w.alarms).To(BeEmpty())

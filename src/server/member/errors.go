@@ -37,7 +37,7 @@ var (
 	// ErrDamaged means that this member found damage in its files and has reported it as fatal. Its next start repairs them.
 	ErrDamaged = health.ErrDamaged
 	// ErrDiffers means that this member's data differs from its peers'. Disarming the alarm or installing a snapshot clears it.
-	ErrDiffers = corrupt.ErrDiffers
+	ErrDiffers = errs.ErrDiffers
 	// ErrOtherCluster means that there is no leader because voters belong to another cluster. An election clears it.
 	ErrOtherCluster = clustercheck.ErrOtherCluster
 	// ErrRejoining means that the data directory was emptied or rolled back. It clears when the member has caught up and votes again.

@@ -10,6 +10,7 @@ import (
 	"quoin.dev/server/internal/base/stats"
 	"quoin.dev/server/internal/disk/space"
 	"quoin.dev/server/membership"
+	"quoin.dev/server/peer"
 	"quoin.dev/server/raftnode"
 	"quoin.dev/server/watch"
 	"quoin.dev/storage/backend"
@@ -22,14 +23,13 @@ const (
 	KindReadonlyTxn = "ReadonlyTxn"
 )
 
-type (
-	// Meter holds what a member has counted since it started.
-	Meter = stats.Meter
-	// Outcomes holds latency histograms by kind of work and success.
-	Outcomes = stats.Outcomes
-	// Labelled holds counters by label.
-	Labelled = stats.Labelled
-)
+// Meter holds what a member has counted since it started.
+type Meter struct {
+	*stats.Meter
+	Peers   *peer.Meter
+	Watches *watch.Meter
+	Node    *raftnode.Meter
+}
 
 // Meter returns the member's counters.
 func (m *Member) Meter() *Meter { return m.meter }

@@ -212,7 +212,7 @@ func newMember(o Options) *Member {
 	m := &Member{
 		cfg:     o.Config,
 		logger:  o.Logger,
-		meter:   stats.New(),
+		meter:   &Meter{Meter: stats.New(), Peers: new(peer.Meter)},
 		repairs: o.Repairs,
 		aside:   aside.New(o.DataFS, o.Config.MemberDir(), o.Config.Storage.MaxRepairs, o.Logger),
 		stopper: stopper.New(),

@@ -14,7 +14,6 @@ import (
 
 	"quoin.dev/server/auth"
 	authtoken "quoin.dev/server/auth/token"
-	"quoin.dev/server/bootstrap"
 	"quoin.dev/server/internal/base/applied"
 	"quoin.dev/server/internal/cluster/clusterversion"
 	"quoin.dev/server/internal/cluster/join"
@@ -33,6 +32,7 @@ import (
 	"quoin.dev/server/internal/request/readindex"
 	"quoin.dev/server/internal/safety/standing"
 	"quoin.dev/server/lease"
+	"quoin.dev/server/membership"
 	"quoin.dev/server/peer"
 	"quoin.dev/server/watch"
 	"quoin.dev/storage/wal"
@@ -96,7 +96,7 @@ func (m *Member) wireStore(o Options) error {
 	m.tasks, m.meter.Backend.Tasks, m.meter.KV.Tasks, m.meter.Snap.Tasks = o.Tasks, o.Tasks, o.Tasks, o.Tasks
 	databaseDir := sync.OnceValue(m.databaseDir) // at the first flush, when the file is open
 	m.store = store.New(store.Deps{
-		Config: m.cfg, Logger: m.logger, Meter: m.meter, OnFatal: m.fatal, PendingBytes: cmp.Or(o.PendingBytes, m.shares.WriteBufferBytes),
+		Config: m.cfg, Logger: m.logger, Meter: m.meter.Meter, OnFatal: m.fatal, PendingBytes: cmp.Or(o.PendingBytes, m.shares.WriteBufferBytes),
 		Applied: new(applied.Index), Clock: lease.NewClock(), Auth: auth.New(m.tokens), Watches: watch.New(m.logger), Loader: o.loader,
 		FS: o.DataFS, StallBytes: m.shares.StallBytes, AwaitLog: m.awaitSynced,
 		Transfers:    &m.transfers,
@@ -130,7 +130,7 @@ func (m *Member) walOptions(o Options) wal.Options {
 
 func (m *Member) openDirectory(o Options) (err error) {
 	finder := join.Finder{Config: m.cfg, Logger: m.logger, Resolver: o.Resolver, Client: m.peers.HTTP}
-	finder.Auto = func(ownID uint64) (bootstrap.Identity, error) { return o.Auto.Find(o.Context, ownID) }
+	finder.Auto = func(ownID uint64) (membership.Identity, error) { return o.Auto.Find(o.Context, ownID) }
 	m.dir, err = datadir.Open(datadir.Deps{
 		Config: m.cfg, Logger: m.logger, SnapMeter: m.meter.Snap, Store: m.store, FS: o.DataFS, WALOptions: m.walOptions(o), Aside: m.aside,
 		Restarted:    o.Restarted,
@@ -159,11 +159,11 @@ func (m *Member) wireRequests() {
 		Append: m.appendNoOp,
 	}
 	m.reads = readindex.New(readindex.Deps{
-		Node: m.node, NextID: ids.Next, Applied: m.store.Applied, Meter: m.meter, LeaderChanged: m.tracker.Subscribe(),
+		Node: m.node, NextID: ids.Next, Applied: m.store.Applied, Meter: m.meter.Meter, LeaderChanged: m.tracker.Subscribe(),
 	})
 	m.quota = m.newQuota()
 	m.proposer = proposal.New(proposal.Deps{
-		Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Meter: m.meter, Node: m.node, IDs: ids, Applied: m.store.Applied,
+		Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Meter: m.meter.Meter, Node: m.node, IDs: ids, Applied: m.store.Applied,
 		Reads: m.reads, Health: m.health, TimeoutError: m.leadership.TimeoutError, CheckQuota: m.quota.Check, AwaitSpace: m.quota.Await,
 		SpaceAlarms: func() []*pb.AlarmMember { return m.store.Alarms(pb.AlarmType_NOSPACE) }, InFlightBytes: m.shares.ProposedBytes,
 		AwaitDisk: m.store.Admit,
@@ -189,7 +189,7 @@ func (m *Member) wireApplier() {
 	}
 	sampled := m.logger.WithOptions(zap.WrapCore(twentyEachMinute))
 	m.applier = applier.New(applier.Deps{
-		ID: m.id, Config: m.cfg, Logger: m.logger, Meter: m.meter, Stopper: m.stopper, OnFatal: m.fatal, Node: m.node,
+		ID: m.id, Config: m.cfg, Logger: m.logger, Meter: m.meter.Meter, Stopper: m.stopper, OnFatal: m.fatal, Node: m.node,
 		Store: m.store, Snaps: m.dir.Snaps, WAL: m.dir.WAL, Quota: m.quota,
 		Proposer: m.proposer, Snapshots: m.snapshots, Links: m.links, Installed: m.onInstalled,
 		Alarmed: m.sendEither(standing.Raise, standing.Disarm),
@@ -209,7 +209,7 @@ func (m *Member) wireServices() {
 		AtLeader: m.leadership.AtLeader, LeaderChanged: m.tracker.Subscribe(), Root: m.access.Root,
 	}
 	m.reconfig = &reconfig.Changer{
-		ID: m.id, Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Meter: m.meter, Node: m.node, Topology: m.topology,
+		ID: m.id, Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Meter: m.meter.Meter, Node: m.node, Topology: m.topology,
 		Reads: m.reads, Leadership: m.leadership, Peers: m.peers, Propose: m.proposer.ChangeMembers, Leaving: m.links.Leaving(),
 	}
 	m.versions = &clusterversion.Manager{

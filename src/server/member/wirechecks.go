@@ -94,8 +94,8 @@ func (m *Member) peerHash(running bool) func(context.Context, uint64, int64) (mv
 }
 
 // peerState gets the state at a raft index from another member.
-func (m *Member) peerState(ctx context.Context, member, index uint64) (corrupt.State, error) {
-	return askPeer(ctx, m, member, func(ctx context.Context, url string) (corrupt.State, error) {
+func (m *Member) peerState(ctx context.Context, member, index uint64) (apply.Digest, error) {
+	return askPeer(ctx, m, member, func(ctx context.Context, url string) (apply.Digest, error) {
 		return m.peers.State(ctx, url, m.clusterID, index)
 	})
 }
@@ -125,12 +125,12 @@ func (m *Member) checkResponder(ctx context.Context, member uint64, url string) 
 }
 
 // stateAt returns the local state at a raft index, once that is applied.
-func (m *Member) stateAt(ctx context.Context, index uint64) (corrupt.State, error) {
+func (m *Member) stateAt(ctx context.Context, index uint64) (apply.Digest, error) {
 	if err := m.awaitApplied(ctx, index); err != nil {
-		return corrupt.State{}, err
+		return apply.Digest{}, err
 	}
 	if m.abstains() {
-		return corrupt.State{}, ErrDiffers
+		return apply.Digest{}, ErrDiffers
 	}
 	return m.store.DigestAt(index)
 }

@@ -41,3 +41,10 @@ func (m Minor) String() string { return fmt.Sprintf("%d.%d", m.Major, m.Minor) }
 
 // ClusterVersion returns the form used in rows and log entries, such as "3.7.0".
 func (m Minor) ClusterVersion() string { return m.String() + ".0" }
+
+// Lowers reports whether to is an older minor version than from.
+func Lowers(from, to string) bool {
+	now, err := ParseMinor(from)
+	next, errNext := ParseMinor(to)
+	return err == nil && errNext == nil && next.Compare(now) < 0
+}

@@ -1,7 +1,10 @@
 // Package errs defines the errors that several components of a member return. Their texts are part of the API.
 package errs
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+)
 
 // After one of these errors the outcome of a write is unknown: it may still be applied.
 var (
@@ -17,3 +20,27 @@ var (
 	ErrLearnerNotReady  = errors.New("etcdserver: can only promote a learner member which is in sync with leader")
 	ErrNotEnoughStarted = errors.New("etcdserver: re-configuration failed due to not enough started members")
 )
+
+// ErrDiffers means that this member's data differs from that of the other members.
+var ErrDiffers = errors.New("etcdserver: this member's data is inconsistent with its peers; use another endpoint")
+
+// Errors of a request for the digest of a member's state.
+var (
+	// ErrNoState means that a peer does not compare states. It is an etcd member or an older release.
+	ErrNoState = errors.New("the member compares only keys")
+	// ErrStateForgotten means that the member knows only later states.
+	ErrStateForgotten = errors.New("the member no longer has the state at this raft index")
+)
+
+// ErrPeersInOtherCluster means that the other initial members have already bootstrapped a different cluster.
+var ErrPeersInOtherCluster = errors.New("the peers in --initial-cluster already belong to another cluster")
+
+// AlreadyBootstrappedError means that the running cluster knows this member ID as one that has served before. The member has lost
+// its data. Starting it empty under the same ID could undo its votes and acknowledgements.
+type AlreadyBootstrappedError struct{ ID uint64 }
+
+func (e *AlreadyBootstrappedError) Error() string {
+	return fmt.Sprintf("member %x has already been bootstrapped; if its data is lost, remove it from the cluster, "+
+		"add it again and start it with --initial-cluster-state=existing; to rebuild the whole cluster in place, "+
+		"start all members with --initial-cluster-state=new and the same new --initial-cluster-token", e.ID)
+}

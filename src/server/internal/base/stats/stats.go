@@ -8,9 +8,6 @@ import (
 	"quoin.dev/pkg/meter"
 
 	"quoin.dev/server/lease"
-	"quoin.dev/server/peer"
-	"quoin.dev/server/raftnode"
-	"quoin.dev/server/watch"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/snap"
@@ -23,10 +20,7 @@ type Meter struct {
 	Snap    *snap.Meter
 	Backend *backend.Meter
 	KV      *mvcc.Meter
-	Peers   *peer.Meter
 	Leases  *lease.Meter
-	Watches *watch.Meter
-	Node    *raftnode.Meter
 
 	// Requests is the latency of client requests, Applies that of log entries. Reads is the time that ranges spend reading,
 	// without the wait for the read index.
@@ -48,11 +42,11 @@ type Meter struct {
 	MemberReads                 meter.Counter
 }
 
-// New returns a Meter. The caller fills in Leases, Watches and Node.
+// New returns a Meter. The caller fills in Leases.
 func New() *Meter {
 	long := meter.Seconds(100*time.Microsecond, 20)
 	return &Meter{
-		WAL: wal.NewMeter(), Snap: snap.NewMeter(), Backend: backend.NewMeter(), KV: mvcc.NewMeter(), Peers: new(peer.Meter),
+		WAL: wal.NewMeter(), Snap: snap.NewMeter(), Backend: backend.NewMeter(), KV: mvcc.NewMeter(),
 		Requests: newOutcomes(meter.Seconds(time.Millisecond, 14)), Applies: newOutcomes(long), Reads: newOutcomes(long),
 	}
 }

@@ -10,7 +10,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"quoin.dev/server/bootstrap"
 	"quoin.dev/server/membership"
 )
 
@@ -19,7 +18,7 @@ var ErrStartOver = errors.New("the data directory must be opened again")
 
 // A finding is what a member without a log should do next. If it has no identity, the member waits.
 type finding struct {
-	identity *bootstrap.Identity
+	identity *membership.Identity
 	// first means that the cluster does not exist yet, and that this member creates it.
 	first bool
 	// replaced means that the cluster has no member with the ID in the data directory.
@@ -29,7 +28,7 @@ type finding struct {
 
 // Find returns the identity of a member without a log. ownID is the ID in its data directory, or 0. It waits for as long as it must.
 // Errors: ErrStartOver, that of ctx, and those of a restore.
-func (a *Agent) Find(ctx context.Context, ownID uint64) (bootstrap.Identity, error) {
+func (a *Agent) Find(ctx context.Context, ownID uint64) (membership.Identity, error) {
 	a.setState(Empty)
 	defer a.setState(Starting)
 	for restored := false; ; {
@@ -38,7 +37,7 @@ func (a *Agent) Find(ctx context.Context, ownID uint64) (bootstrap.Identity, err
 		switch f := a.find(peers, ownID); {
 		case f.replaced, ownID != 0 && f.identity != nil && (f.identity.MemberID != ownID || !f.identity.Joins):
 			a.outdated = true
-			return bootstrap.Identity{}, ErrStartOver
+			return membership.Identity{}, ErrStartOver
 		case f.identity == nil:
 			err = a.wait(ctx, f.reason, unreachable(peers)...)
 		case !f.first || a.Backup == "":
@@ -50,10 +49,10 @@ func (a *Agent) Find(ctx context.Context, ownID uint64) (bootstrap.Identity, err
 			restored, err = true, a.restore(ctx)
 			defer a.discardRestored()
 		default:
-			return bootstrap.Identity{}, cmp.Or(a.installRestored(), ErrStartOver)
+			return membership.Identity{}, cmp.Or(a.installRestored(), ErrStartOver)
 		}
 		if err != nil {
-			return bootstrap.Identity{}, err
+			return membership.Identity{}, err
 		}
 	}
 }
@@ -132,7 +131,7 @@ func (a *Agent) findIn(running peer, peers []peer, ownID uint64) finding {
 		return finding{identity: a.founding(n)}
 	case i >= 0 && (r.Ready || r.Members[i].ID == ownID || complete && !hasServed(r.Members[i])):
 		// If it has served, package fence keeps it from voting until it has the leader's snapshot.
-		return finding{identity: &bootstrap.Identity{MemberID: r.Members[i].ID, ClusterID: r.ClusterID, Members: r.Members, Joins: true}}
+		return finding{identity: &membership.Identity{MemberID: r.Members[i].ID, ClusterID: r.ClusterID, Members: r.Members, Joins: true}}
 	case a.position >= size:
 		return finding{reason: notIncluded(size)}
 	case !r.Ready:
@@ -145,8 +144,8 @@ func (a *Agent) findIn(running peer, peers []peer, ownID uint64) finding {
 }
 
 // founding returns this member's identity in the cluster that the first n listed members bootstrap.
-func (a *Agent) founding(n int) *bootstrap.Identity {
-	return &bootstrap.Identity{MemberID: a.listed[a.position].ID, ClusterID: a.clusterID(n), Members: a.founders(n)}
+func (a *Agent) founding(n int) *membership.Identity {
+	return &membership.Identity{MemberID: a.listed[a.position].ID, ClusterID: a.clusterID(n), Members: a.founders(n)}
 }
 
 // hasServed reports whether a member has ever published its client URLs, which takes a leader.

@@ -19,7 +19,7 @@ const finalizeTarget = "finalize"
 
 // held reports whether only the operator may raise a cluster version. Until then the etcd of that version can take over again.
 func held(cluster string, requested bool) bool {
-	return legacy.Is(cluster) || requested && !legacy.Undecided(cluster) && Lowers(version.API, cluster)
+	return legacy.Is(cluster) || requested && !legacy.Undecided(cluster) && membership.Lowers(version.API, cluster)
 }
 
 // Holds reports whether this member keeps the cluster version from rising.

@@ -90,7 +90,7 @@ func (m *Manager) Decide(ctx context.Context) error {
 	now := m.Topology.Cluster().Version()
 	versions, holdRequested := m.serverVersions(ctx, m.Topology.Members())
 	next := nextVersion(now, m.Topology.Cluster().Downgrade(), versions)
-	if next == "" || held(now, holdRequested) && !Lowers(now, next) {
+	if next == "" || held(now, holdRequested) && !membership.Lowers(now, next) {
 		return nil
 	}
 	return m.setVersion(ctx, now, next)

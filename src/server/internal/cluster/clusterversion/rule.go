@@ -50,10 +50,3 @@ func allRun(target string, members []*membership.Minor) bool {
 	other := func(m *membership.Minor) bool { return m == nil || *m != to }
 	return err == nil && len(members) > 0 && !slices.ContainsFunc(members, other)
 }
-
-// Lowers reports whether to is an older minor version than from.
-func Lowers(from, to string) bool {
-	now, err := membership.ParseMinor(from)
-	next, errNext := membership.ParseMinor(to)
-	return err == nil && errNext == nil && next.Compare(now) < 0
-}

@@ -24,12 +24,12 @@ type Finder struct {
 	Resolver *net.Resolver
 	Client   *http.Client // for other members
 	// Auto finds the identity with --initial-cluster-state=auto.
-	Auto func(ownID uint64) (bootstrap.Identity, error)
+	Auto func(ownID uint64) (membership.Identity, error)
 }
 
 // Find derives the member and cluster ids from the flags, discovery and running members. ownID is the id in the data directory, or 0.
 // founders is empty when joining an existing cluster, which sends its log instead.
-func (f Finder) Find(ownID uint64) (identity bootstrap.Identity, founders []raft.Peer, err error) {
+func (f Finder) Find(ownID uint64) (identity membership.Identity, founders []raft.Peer, err error) {
 	if err := f.Config.CheckBootstrap(); err != nil {
 		return identity, nil, err
 	}
@@ -46,7 +46,7 @@ func (f Finder) Find(ownID uint64) (identity bootstrap.Identity, founders []raft
 	return identity, founders, nil
 }
 
-func (f Finder) findByFlags(ownID uint64) (bootstrap.Identity, error) {
+func (f Finder) findByFlags(ownID uint64) (membership.Identity, error) {
 	o := bootstrap.Options{
 		Name:              f.Config.Name,
 		InitialCluster:    f.Config.Cluster.InitialCluster,
@@ -64,7 +64,7 @@ func (f Finder) findByFlags(ownID uint64) (bootstrap.Identity, error) {
 		},
 	}
 	if err := f.discover(context.Background(), &o); err != nil {
-		return bootstrap.Identity{}, err
+		return membership.Identity{}, err
 	}
 	if f.Config.Cluster.InitialClusterState == config.ClusterStateExisting {
 		return bootstrap.Join(context.Background(), o)

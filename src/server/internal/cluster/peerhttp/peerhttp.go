@@ -11,7 +11,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/corrupt"
+	"quoin.dev/server/apply"
 	"quoin.dev/server/lease"
 	"quoin.dev/server/membership"
 	"quoin.dev/storage/mvcc"
@@ -41,7 +41,7 @@ type Server struct {
 	Versions              func() Versions
 	HashKV, RunningHashKV func(revision int64) (mvcc.HashKV, error)
 	// State waits until a raft index is applied, and returns the state at it.
-	State func(ctx context.Context, index uint64) (corrupt.State, error)
+	State func(ctx context.Context, index uint64) (apply.Digest, error)
 	// Downgrading reports linearizably whether a downgrade is enabled.
 	Downgrading func(context.Context) (bool, error)
 	// Space returns the state of this member's database file.

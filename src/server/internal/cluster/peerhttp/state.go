@@ -8,11 +8,12 @@ import (
 	"strconv"
 	"time"
 
-	"quoin.dev/server/corrupt"
+	"quoin.dev/server/apply"
+	"quoin.dev/server/internal/base/errs"
 	"quoin.dev/server/membership"
 )
 
-// statePath serves corrupt.State. A release that computes it differently must use another path.
+// statePath serves apply.Digest. A release that computes it differently must use another path.
 const statePath = "/quoin/state"
 
 // stateWait is how long a member that is behind waits for the requested index.
@@ -32,7 +33,7 @@ func (s *Server) serveState(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), stateWait)
 	defer cancel()
 	switch state, err := s.State(ctx, index); {
-	case errors.Is(err, corrupt.ErrStateForgotten):
+	case errors.Is(err, errs.ErrStateForgotten):
 		http.Error(w, err.Error(), http.StatusGone)
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
@@ -42,14 +43,14 @@ func (s *Server) serveState(w http.ResponseWriter, r *http.Request) {
 }
 
 // State returns the checksums of everything but the keys at a raft index, from the member at a peer URL. Its errors include
-// corrupt.ErrNoState and corrupt.ErrStateForgotten.
-func (c Client) State(ctx context.Context, url string, clusterID, index uint64) (state corrupt.State, err error) {
+// errs.ErrNoState and errs.ErrStateForgotten.
+func (c Client) State(ctx context.Context, url string, clusterID, index uint64) (state apply.Digest, err error) {
 	path := fmt.Sprintf("%s?cluster=%s&index=%d", statePath, membership.FormatID(clusterID), index)
 	switch err = c.JSON(ctx, Request{URL: url, Path: path}, &state); {
 	case errors.Is(err, ErrUnsupported):
-		err = corrupt.ErrNoState
+		err = errs.ErrNoState
 	case Code(err) == http.StatusGone:
-		err = corrupt.ErrStateForgotten
+		err = errs.ErrStateForgotten
 	}
 	return state, err
 }

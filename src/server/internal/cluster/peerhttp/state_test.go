@@ -8,14 +8,15 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/server/corrupt"
+	"quoin.dev/server/apply"
+	"quoin.dev/server/internal/base/errs"
 )
 
 func TestState(t *testing.T) {
 	g := NewWithT(t)
-	want := corrupt.State{Auth: 1<<64 - 1, Leases: 2, Members: 3, Alarms: 4, Advisory: 5}
-	s := &Server{ClusterID: 9, State: func(_ context.Context, index uint64) (corrupt.State, error) {
-		return want, map[uint64]error{1: corrupt.ErrStateForgotten, 3: context.DeadlineExceeded}[index]
+	want := apply.Digest{Auth: 1<<64 - 1, Leases: 2, Members: 3, Alarms: 4, Advisory: 5}
+	s := &Server{ClusterID: 9, State: func(_ context.Context, index uint64) (apply.Digest, error) {
+		return want, map[uint64]error{1: errs.ErrStateForgotten, 3: context.DeadlineExceeded}[index]
 	}}
 	quoin, etcd := httptest.NewServer(http.HandlerFunc(s.serveState)), httptest.NewServer(running("", http.NotFound))
 	defer quoin.Close()
@@ -26,8 +27,8 @@ func TestState(t *testing.T) {
 		return err
 	}
 	g.Expect(c.State(t.Context(), quoin.URL, 9, 2)).To(Equal(want))
-	g.Expect(failure(quoin.URL, 9, 1)).To(MatchError(corrupt.ErrStateForgotten))
+	g.Expect(failure(quoin.URL, 9, 1)).To(MatchError(errs.ErrStateForgotten))
 	g.Expect(failure(quoin.URL, 9, 3)).To(MatchError(ContainSubstring("deadline")))
 	g.Expect(failure(quoin.URL, 8, 2)).To(MatchError(ContainSubstring("cluster ID mismatch")))
-	g.Expect(failure(etcd.URL, 9, 2)).To(MatchError(corrupt.ErrNoState))
+	g.Expect(failure(etcd.URL, 9, 2)).To(MatchError(errs.ErrNoState))
 }

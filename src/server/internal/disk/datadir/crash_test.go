@@ -14,7 +14,6 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/bootstrap"
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/disk/crashtest"
 	"quoin.dev/server/internal/disk/store/storetest"
@@ -31,7 +30,7 @@ type crashingMember struct {
 	*crashtest.Disk
 	t        *testing.T
 	cfg      *config.Config
-	identity bootstrap.Identity
+	identity membership.Identity
 	peerDown bool
 }
 
@@ -41,7 +40,7 @@ func atEachFault(t *testing.T, test func(*crashingMember)) {
 		m := &crashingMember{WithT: NewWithT(t), Disk: disk, t: t, cfg: config.Default()}
 		m.cfg.DataDir, m.cfg.WALDir = disk.DataDir, crashtest.WALDir
 		m.cfg.Storage.UnsafeNoFsync = true // here it affects only bbolt
-		m.identity = bootstrap.Identity{MemberID: 1, ClusterID: 9, Members: []membership.Member{
+		m.identity = membership.Identity{MemberID: 1, ClusterID: 9, Members: []membership.Member{
 			{ID: 1, PeerURLs: []string{"http://a:1"}}, {ID: 2, PeerURLs: []string{"http://b:1"}},
 		}}
 		m.Expect(m.run(m.addMembers)).To(Succeed())
@@ -59,7 +58,7 @@ func (m *crashingMember) run(f func(*Dir) error) error {
 		Lock: lock, ReleaseFiles: func() {},
 		Config: m.cfg, Logger: zap.NewNop(), FS: m.FS, WALOptions: wal.Options{FS: m.WALFS, SegmentBytes: 4096}, Store: store,
 		Aside:        aside.New(m.FS, m.cfg.MemberDir(), 1, zap.NewNop()),
-		FindIdentity: func(uint64) (bootstrap.Identity, []raft.Peer, error) { return m.identity, nil, nil },
+		FindIdentity: func(uint64) (membership.Identity, []raft.Peer, error) { return m.identity, nil, nil },
 		PeerIsDown:   func([]string) bool { return m.peerDown },
 		CheckCluster: func(_, _ uint64) error { return nil },
 	})

@@ -22,7 +22,6 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/bootstrap"
 	"quoin.dev/server/config"
 	"quoin.dev/server/forcenew"
 	"quoin.dev/server/internal/disk/store"
@@ -52,7 +51,7 @@ type Deps struct {
 	// Store is opened by Open. The caller closes it, also after an error.
 	Store *store.Store
 	// FindIdentity is called for a member without a log; see join.Finder.
-	FindIdentity func(ownID uint64) (bootstrap.Identity, []raft.Peer, error)
+	FindIdentity func(ownID uint64) (membership.Identity, []raft.Peer, error)
 	// CheckCluster may reject an existing directory that does not belong to the running cluster.
 	CheckCluster func(id, clusterID uint64) error
 	// PeerVersion returns the server version of the member at a peer URL, or "".
@@ -178,7 +177,7 @@ func (d *Dir) create() error {
 	return d.found.diagnose(d.createFiles(identity))
 }
 
-func (d *Dir) createFiles(identity bootstrap.Identity) error {
+func (d *Dir) createFiles(identity membership.Identity) error {
 	if err := d.openStore(); err != nil {
 		return err
 	}
@@ -194,7 +193,7 @@ func (d *Dir) createFiles(identity bootstrap.Identity) error {
 }
 
 // adopt takes an identity, unless the WAL has a different one, and seeds the member list.
-func (d *Dir) adopt(identity bootstrap.Identity) error {
+func (d *Dir) adopt(identity membership.Identity) error {
 	if d.ID != 0 && (d.ID != identity.MemberID || d.ClusterID != identity.ClusterID) {
 		return fmt.Errorf("member: the data directory %s was created for member %s of cluster %s, "+
 			"but the flags describe member %s of cluster %s; use the original flags, or another --data-dir",

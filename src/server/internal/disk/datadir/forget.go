@@ -18,7 +18,6 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/bootstrap"
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/safety/lineage"
 	"quoin.dev/server/membership"
@@ -156,9 +155,9 @@ func (d *Dir) createLostLog(record *rejoinRecord) error {
 }
 
 // findIdentity is FindIdentity, unless the member is rejoining after a repair. Its flags may be years old then.
-func (d *Dir) findIdentity(ownID uint64) (bootstrap.Identity, []raft.Peer, error) {
+func (d *Dir) findIdentity(ownID uint64) (membership.Identity, []raft.Peer, error) {
 	if r := d.rejoin; r != nil && r.MemberID == ownID {
-		return bootstrap.Identity{MemberID: r.MemberID, ClusterID: r.ClusterID, Members: r.Members, Joins: true}, nil, nil
+		return membership.Identity{MemberID: r.MemberID, ClusterID: r.ClusterID, Members: r.Members, Joins: true}, nil, nil
 	}
 	return d.FindIdentity(ownID)
 }

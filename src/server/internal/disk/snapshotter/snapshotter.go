@@ -17,7 +17,6 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/base/stopper"
-	"quoin.dev/server/internal/cluster/clusterversion"
 	"quoin.dev/server/internal/disk/store"
 	"quoin.dev/server/internal/safety/health"
 	"quoin.dev/server/membership"
@@ -92,7 +91,7 @@ func (s *Snapshotter) Reset(index uint64, members *membership.Cluster) {
 	s.obsolete.Store(index)
 	s.appliedBytes.Store(0)
 	s.earlierBytes.Store(0)
-	if members.Downgrade().Enabled && clusterversion.Lowers(version.API, members.Version()) {
+	if members.Downgrade().Enabled && membership.Lowers(version.API, members.Version()) {
 		// The process may have exited between the downgrade entry and the snapshot that it forced.
 		s.Force()
 	}

@@ -12,7 +12,7 @@ import (
 
 	"quoin.dev/server/apply"
 	"quoin.dev/server/auth"
-	"quoin.dev/server/corrupt"
+	"quoin.dev/server/internal/base/errs"
 	"quoin.dev/server/internal/base/setsum"
 )
 
@@ -22,7 +22,7 @@ var ErrNotApplied = errors.New("the raft index is not applied yet")
 // maxDigests bounds the history, which keeps at least half as many changes. It takes 48 bytes for each.
 const maxDigests = 1 << 14
 
-// digests is the recent history of corrupt.State. Members apply the log at different times, so they compare a state of the past.
+// digests is the recent history of apply.Digest. Members apply the log at different times, so they compare a state of the past.
 // Writes to keys do not change it.
 //
 // applyMu guards the fields above mu. mu guards history, and is taken last.
@@ -30,7 +30,7 @@ type digests struct {
 	of        *apply.State // nil until the log is replayed up to the database
 	confState *raftpb.ConfState
 	auth      *auth.View
-	now       corrupt.State
+	now       apply.Digest
 	// The parts of now.Advisory.
 	authRest, membersRest setsum.Sum
 
@@ -40,13 +40,13 @@ type digests struct {
 
 type digest struct {
 	index uint64
-	state corrupt.State
+	state apply.Digest
 }
 
-// DigestAt returns the checksums of everything but the keys at a raft index. Errors: ErrNotApplied, corrupt.ErrStateForgotten.
-func (s *Store) DigestAt(index uint64) (corrupt.State, error) {
+// DigestAt returns the checksums of everything but the keys at a raft index. Errors: ErrNotApplied, errs.ErrStateForgotten.
+func (s *Store) DigestAt(index uint64) (apply.Digest, error) {
 	if index > s.Applied.Load() {
-		return corrupt.State{}, ErrNotApplied
+		return apply.Digest{}, ErrNotApplied
 	}
 	d := &s.digests
 	d.mu.Lock()
@@ -56,7 +56,7 @@ func (s *Store) DigestAt(index uint64) (corrupt.State, error) {
 		i--
 	}
 	if i < 0 {
-		return corrupt.State{}, corrupt.ErrStateForgotten
+		return apply.Digest{}, errs.ErrStateForgotten
 	}
 	return d.history[i].state, nil
 }

@@ -21,7 +21,6 @@ import (
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/base/stats"
 	"quoin.dev/server/internal/base/stopper"
-	"quoin.dev/server/internal/cluster/clusterversion"
 	"quoin.dev/server/internal/disk/quota"
 	"quoin.dev/server/internal/disk/store"
 	"quoin.dev/server/internal/legacy"
@@ -352,7 +351,7 @@ func (a *Applier) admitVersion(next string) bool {
 		a.OnFatal(fmt.Errorf("member: stopping because the cluster version is not supported: %w", err))
 		return false
 	}
-	if now := members.Version(); clusterversion.Lowers(now, next) {
+	if now := members.Version(); membership.Lowers(now, next) {
 		a.Logger.Info("Cluster version downgrade detected, forcing snapshot",
 			zap.String("prev-cluster-version", now), zap.String("new-cluster-version", next))
 		a.Snapshots.Force()

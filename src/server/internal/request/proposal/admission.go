@@ -8,7 +8,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/apply"
-	"quoin.dev/server/corrupt"
+	"quoin.dev/server/internal/base/errs"
 	"quoin.dev/server/peer"
 )
 
@@ -30,7 +30,7 @@ var (
 // rejections maps admission errors to metric labels.
 var rejections = map[error]string{
 	errLag: "apply_lag", errInFlight: "in_flight", errQueue: "queue",
-	ErrRequestTooLarge: "too_large", apply.ErrNoSpace: "no_space", corrupt.ErrDiffers: "corrupt",
+	ErrRequestTooLarge: "too_large", apply.ErrNoSpace: "no_space", errs.ErrDiffers: "corrupt",
 }
 
 func (p *Proposer) countRejected(err error) {

@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
-	"quoin.dev/server/bootstrap"
+	"quoin.dev/server/internal/base/errs"
 	"quoin.dev/server/internal/safety/lineage"
 	"quoin.dev/server/membership"
 )
@@ -88,7 +88,7 @@ func (f *Fence) checkMayRejoin(members []membership.Member) error {
 	case obstacle == "":
 		return nil
 	case f.state.Blank():
-		return fmt.Errorf("%w; it cannot rejoin by itself, because %s", &bootstrap.AlreadyBootstrappedError{ID: f.id}, obstacle)
+		return fmt.Errorf("%w; it cannot rejoin by itself, because %s", &errs.AlreadyBootstrappedError{ID: f.id}, obstacle)
 	}
 	return fmt.Errorf("member: this member's raft log lacks entries that it has acknowledged: %w; "+
 		"it cannot rejoin by itself, because %s. Start it with its most recent data directory, or remove it from the cluster, "+

@@ -10,7 +10,7 @@ import (
 	. "github.com/onsi/gomega"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"quoin.dev/server/bootstrap"
+	"quoin.dev/server/internal/base/errs"
 	"quoin.dev/server/internal/safety/lineage"
 	"quoin.dev/server/membership"
 	"quoin.dev/server/raftnode"
@@ -149,7 +149,7 @@ func TestMemberThatMayNotRejoinExitsWithAdvice(t *testing.T) {
 	rolledBack, _ := rejoiner(t, 1, 2)
 	emptied.options, rolledBack.options = Options{}, Options{DataDir: "/data"}
 	w.Expect(emptied.advanceRejoin(five)).To(And(
-		MatchError(&bootstrap.AlreadyBootstrappedError{ID: 5}), MatchError(HaveSuffix("because --auto-rejoin is off"))))
+		MatchError(&errs.AlreadyBootstrappedError{ID: 5}), MatchError(HaveSuffix("because --auto-rejoin is off"))))
 	w.Expect(rolledBack.advanceRejoin(five)).To(And(MatchError(lineage.ErrRolledBack), MatchError(ContainSubstring("move /data aside"))))
 }
 

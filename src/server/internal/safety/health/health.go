@@ -13,7 +13,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"quoin.dev/server/corrupt"
+	"quoin.dev/server/internal/base/errs"
 )
 
 // ErrDamaged means that the member found damage in its files, and is about to stop.
@@ -113,7 +113,7 @@ func (h *State) report(c Condition, reason error, present bool, replaces ...Cond
 
 // SetDiffers starts the condition Differs, or ends it if reason is nil.
 func (h *State) SetDiffers(reason error) {
-	h.report(Differs, cmp.Or(reason, corrupt.ErrDiffers), reason != nil)
+	h.report(Differs, cmp.Or(reason, errs.ErrDiffers), reason != nil)
 }
 
 // SetDamaged starts the condition Damaged, which lasts until the member stops.

@@ -22,7 +22,6 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/bootstrap"
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/disk/datadir"
 	"quoin.dev/server/internal/disk/store/storetest"
@@ -82,8 +81,8 @@ func (m *member) open(use func(*datadir.Dir)) error {
 	d, err := datadir.Open(datadir.Deps{
 		Lock: lock, ReleaseFiles: func() {},
 		Config: m.cfg, Logger: zap.NewNop(), FS: m.disk, WALOptions: m.WALOptions, Store: s, Aside: m.Aside,
-		FindIdentity: func(uint64) (bootstrap.Identity, []raft.Peer, error) {
-			return bootstrap.Identity{MemberID: damagedID, ClusterID: clusterID, Members: founders}, nil, nil
+		FindIdentity: func(uint64) (membership.Identity, []raft.Peer, error) {
+			return membership.Identity{MemberID: damagedID, ClusterID: clusterID, Members: founders}, nil, nil
 		},
 		CheckCluster: func(_, _ uint64) error { return nil },
 	})

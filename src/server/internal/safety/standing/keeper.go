@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/server/corrupt"
+	"quoin.dev/server/internal/base/errs"
 	"quoin.dev/server/internal/base/stopper"
 	"quoin.dev/server/internal/safety/health"
 	"quoin.dev/server/internal/safety/lineage"
@@ -89,7 +90,7 @@ func (k *Keeper) send(e Event, dispute error) {
 	s := step(last, e)
 	k.current.Store(&s)
 	if s.differs() {
-		k.Health.SetDiffers(corrupt.ErrDiffers) // at once, since the disk may be slow
+		k.Health.SetDiffers(errs.ErrDiffers) // at once, since the disk may be slow
 	}
 	if s.stored() != last.stored() {
 		k.Store(s.stored()) // before a dispute is reported, so that no restart ends it

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/server/corrupt"
+	"quoin.dev/server/internal/base/errs"
 )
 
 // ReviewInterval is how often a member that is not sound checks whether it can be confirmed or repaired now.
@@ -93,7 +94,7 @@ func (k *Keeper) compare(ctx context.Context, binding bool) (Event, error) {
 		switch outvoted := errors.Is(err, corrupt.ErrOutvoted); {
 		case err == nil:
 			return confirm, nil
-		case !errors.Is(err, corrupt.ErrDiffers):
+		case !errors.Is(err, errs.ErrDiffers):
 			return Dispute, err
 		case !outvoted:
 			return outnumber, err

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/server/corrupt"
+	"quoin.dev/server/internal/base/errs"
 	"quoin.dev/server/internal/base/stopper"
 	"quoin.dev/server/internal/safety/health"
 	"quoin.dev/server/internal/safety/lineage"
@@ -48,7 +49,7 @@ func TestReviews(t *testing.T) {
 				Logger: zap.NewNop(), Stopper: stopper.New(), Health: health.New(zap.NewNop()), Pause: time.Second,
 				Store:        func(s lineage.Standing) { stored = s },
 				PeerContests: func() bool { return c.contests },
-				Repair:       func() error { repaired = true; return corrupt.ErrDiffers },
+				Repair:       func() error { repaired = true; return errs.ErrDiffers },
 				Obstacle: func() error {
 					c.refusals--
 					return map[bool]error{true: errors.New("refused")}[c.refusals >= 0]
@@ -62,7 +63,7 @@ func TestReviews(t *testing.T) {
 					if letter == 's' {
 						k.Send(Suspect)
 					}
-					return map[byte]error{'n': corrupt.ErrDiffers, 'o': corrupt.ErrOutvoted}[letter]
+					return map[byte]error{'n': errs.ErrDiffers, 'o': corrupt.ErrOutvoted}[letter]
 				},
 			}, Repair, lineage.Standing{})
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
@@ -114,7 +115,7 @@ func TestFailedComparisonIsADispute(t *testing.T) {
 func TestSnapshotOvertakesAVerdict(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, f, comparisons := NewWithT(t), newFixture(lineage.Standing{}), 0
-		f.Compare = func(context.Context) error { comparisons++; f.Send(Installed); return corrupt.ErrDiffers }
+		f.Compare = func(context.Context) error { comparisons++; f.Send(Installed); return errs.ErrDiffers }
 		ctx, cancel := context.WithTimeout(t.Context(), 10*ReviewInterval)
 		defer cancel()
 		f.Run(ctx, closed())
