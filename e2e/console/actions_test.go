@@ -13,7 +13,7 @@ import (
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/internal/chromium"
 )
 
@@ -38,7 +38,7 @@ func (f *fixture) wait(expression string) {
 			f.T.Logf("last error: %v. The page reads:\n%.1500s", err, f.Text("document.body.innerText"))
 		}
 	}()
-	testwait.For(f.T, fmt.Sprintf("%.500s", expression), func() bool {
+	testkit.WaitFor(f.T, fmt.Sprintf("%.500s", expression), func() bool {
 		ok, err = chromedp.Run(f.Tab, chromedp.Evaluate[bool]("!!("+expression+")"))
 		return ok
 	})
@@ -99,7 +99,7 @@ func (f *fixture) download(button, name string) string {
 	}))
 	chromium.Call(f.Browser, browser.SetDownloadBehavior, browser.SetDownloadBehaviorParams{Behavior: "allow", DownloadPath: dir, EventsEnabled: new(true)})
 	f.click("main button", button)
-	testwait.For(f.T, "the download", func() bool { return f.count("main .error") > 0 || done.Load() })
+	testkit.WaitFor(f.T, "the download", func() bool { return f.count("main .error") > 0 || done.Load() })
 	return string(must(os.ReadFile(filepath.Join(dir, name)))(f.T))
 }
 

@@ -13,7 +13,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 )
 
 // ways are the two ways from a preview to the change. They must have the same effect.
@@ -127,7 +127,7 @@ func TestChangeCluster(t *testing.T) {
 				f.put("large", strings.Repeat("x", 1<<20))
 			}
 			revision := status().Header.Revision
-			testwait.For(f.T, "the file to grow", func() bool { return status().DbSizeInUse > 8<<20 })
+			testkit.WaitFor(f.T, "the file to grow", func() bool { return status().DbSizeInUse > 8<<20 })
 			f.visit("cluster")
 			f.fill("keep", "1")
 			f.click("main button", "Compact")

@@ -11,7 +11,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/internal/chromium"
 )
 
@@ -28,7 +28,7 @@ func TestAlarmAndLostQuorum(t *testing.T) {
 		f.visit("users")
 		f.wantCount("#alerts p", 0)
 		f.raise(pb.AlarmType_NOSPACE, must(f.client.Status(f.ctx(), f.cluster.Members[0].ClientURL))(t).Header.MemberId)
-		testwait.For(f.T, "m0 to apply the alarm", func() bool { return len(must(f.client.Status(f.ctx(), f.cluster.Members[0].ClientURL))(t).Errors) > 0 })
+		testkit.WaitFor(f.T, "m0 to apply the alarm", func() bool { return len(must(f.client.Status(f.ctx(), f.cluster.Members[0].ClientURL))(t).Errors) > 0 })
 		f.check(f.cluster.Members[1].Kill()) // now the alarm does not clear on its own
 		f.see("#alerts", "NOSPACE alarm on m0")
 	})

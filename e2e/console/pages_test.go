@@ -15,7 +15,7 @@ import (
 
 	"quoin.dev/api/version"
 	"quoin.dev/client"
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 )
 
 var update = flag.Bool("update", false, "write the screenshots of docs/console.md")
@@ -81,7 +81,7 @@ func TestThreeMembers(t *testing.T) {
 	f.openConsole("--write")
 	f.checkQuiet()
 	f.run("charts", func(*testing.T) {
-		testwait.For(f.T, "a rate above zero", func() bool {
+		testkit.WaitFor(f.T, "a rate above zero", func() bool {
 			f.put("load", "")
 			return f.Text(`/[1-9]/.test(document.querySelector("figure .legend")?.textContent)`) == "true"
 		})

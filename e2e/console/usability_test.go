@@ -11,7 +11,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/internal/chromium"
 )
 
@@ -76,7 +76,7 @@ func (f *fixture) checkNames() {
 func (f *fixture) tabTo(selector, text string) {
 	f.T.Helper()
 	f.see(selector, text)
-	testwait.For(f.T, "the focus on "+selector+" "+text, func() bool {
+	testkit.WaitFor(f.T, "the focus on "+selector+" "+text, func() bool {
 		f.Do(chromedp.KeyEvent(kb.Tab))
 		return f.Text("document.activeElement === "+element(selector, text)) == "true"
 	})

@@ -11,7 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -34,7 +34,7 @@ func idOf(t *testing.T, m *lab.Member) uint64 {
 func damage(t *testing.T, m *lab.Member, last, from, to string) {
 	t.Helper()
 	var data []byte
-	testwait.For(t, m.Name+" has written everything", func() bool {
+	testkit.WaitFor(t, m.Name+" has written everything", func() bool {
 		before := data
 		data, _ = os.ReadFile(m.DB()) // maybe in the middle of a commit, unless it is the same as before
 		return bytes.Equal(data, before) && bytes.Contains(data, []byte(last)) && bytes.Contains(data, []byte(from))
@@ -75,7 +75,7 @@ func TestMixedClustersCompareTheirCompactions(t *testing.T) {
 					for _, m := range cluster.Members {
 						if m.Kind == lab.Quoin {
 							compared := fmt.Sprintf(`"finished compaction hash check","compact-revision":%d,"number-of-peers-checked":2`, head-int64(round))
-							testwait.For(t, m.Name+" has compared "+compared, func() bool { return strings.Contains(m.Log(), compared) })
+							testkit.WaitFor(t, m.Name+" has compared "+compared, func() bool { return strings.Contains(m.Log(), compared) })
 						}
 					}
 				}
@@ -93,7 +93,7 @@ func TestMixedClustersCompareTheirCompactions(t *testing.T) {
 					return
 				}
 				id := idOf(t, victim)
-				testwait.For(t, "the alarm is raised", func() bool {
+				testkit.WaitFor(t, "the alarm is raised", func() bool {
 					alarms := alarmsOf(t, cluster.Members[(damaged+1)%3])
 					return len(alarms) == 1 && alarms[0].MemberID == id && alarms[0].Alarm == pb.AlarmType_CORRUPT
 				})
@@ -106,7 +106,7 @@ func TestMixedClustersCompareTheirCompactions(t *testing.T) {
 func expectRepairOrRefusal(t *testing.T, cluster *lab.Cluster, victim *lab.Member) {
 	t.Helper()
 	kv := pb.NewKVClient(victim.Conn(t))
-	testwait.For(t, victim.Name+" has found the damage, and serves or has exited", func() bool {
+	testkit.WaitFor(t, victim.Name+" has found the damage, and serves or has exited", func() bool {
 		found := strings.Contains(victim.Log(), victim.DB()+" is damaged")
 		r, err := kv.Range(deadline(t), &pb.RangeRequest{Key: []byte("victim")})
 		if err == nil && (len(r.Kvs) != 1 || string(r.Kvs[0].Value) != "this-was-right") {

@@ -9,7 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/status"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -18,7 +18,7 @@ func speak(t *testing.T, want string, members ...*lab.Member) {
 	t.Helper()
 	for _, m := range members {
 		var got struct{ Etcdserver, Etcdcluster, Storage string }
-		testwait.NoError(t, fmt.Sprintf("%s (%s) reports version %s", m.Name, m.Kind, want), func() error {
+		testkit.WaitNoError(t, fmt.Sprintf("%s (%s) reports version %s", m.Name, m.Kind, want), func() error {
 			response, err := http.Get(m.PeerURL + "/version")
 			if err != nil {
 				return err
@@ -207,7 +207,7 @@ func TestDowngradeToTheVersionBefore(t *testing.T) {
 func awaitNoJob(t *testing.T, members ...*lab.Member) {
 	t.Helper()
 	for _, m := range members {
-		testwait.For(t, fmt.Sprintf("%s (%s) has no downgrade job", m.Name, m.Kind), func() bool { return !memberStatus(t, m).DowngradeInfo.GetEnabled() })
+		testkit.WaitFor(t, fmt.Sprintf("%s (%s) has no downgrade job", m.Name, m.Kind), func() bool { return !memberStatus(t, m).DowngradeInfo.GetEnabled() })
 	}
 }
 

@@ -10,14 +10,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
 // awaitName waits until a new member has published its name. One that waited long for a leader answers before.
 func awaitName(t *testing.T, m *lab.Member) {
 	t.Helper()
-	testwait.For(t, m.Name+" is listed by its name", func() bool { return strings.Contains(lab.Listed(t, m), " "+m.Name+" ") })
+	testkit.WaitFor(t, m.Name+" is listed by its name", func() bool { return strings.Contains(lab.Listed(t, m), " "+m.Name+" ") })
 }
 
 func expectEqualLists(t *testing.T, members ...*lab.Member) string {

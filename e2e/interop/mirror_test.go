@@ -8,7 +8,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -92,7 +92,7 @@ func awaitCopy(t *testing.T, source, copied *clientv3.Client) {
 		return all
 	}
 	want := fmt.Sprint(contents(source, "app/"))
-	testwait.NoError(t, "the mirror catches up", func() error {
+	testkit.WaitNoError(t, "the mirror catches up", func() error {
 		if got := fmt.Sprint(contents(copied, "copy/")); got != want {
 			return fmt.Errorf("the copy is\n%s\nthe source\n%s", got, want)
 		}

@@ -10,7 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -169,7 +169,7 @@ func tokensGoEverywhere(t *testing.T, members []*lab.Member) {
 		for _, at := range members {
 			kv := pb.NewKVClient(at.ConnAs(t, lab.Identity{Token: r.Token}))
 			if at.Kind == lab.Etcd {
-				testwait.For(t, "a token arrives", func() bool {
+				testkit.WaitFor(t, "a token arrives", func() bool {
 					_, err := kv.Range(deadline(t), &pb.RangeRequest{Key: []byte("w/"), Serializable: true})
 					return err == nil || !strings.Contains(err.Error(), "invalid auth token")
 				})
@@ -215,5 +215,5 @@ func missMuch(t *testing.T, c *lab.Cluster, m *lab.Member, tag string) {
 		must[*pb.PutResponse](t)(kv.Put(deadline(t), &pb.PutRequest{Key: fmt.Appendf(nil, "w/%d", i)}))
 	}
 	m.Start(t, m.Kind)
-	testwait.For(t, "a member goes on with the leader's database", func() bool { return m.LogCount(appliedDatabase) > databases })
+	testkit.WaitFor(t, "a member goes on with the leader's database", func() bool { return m.LogCount(appliedDatabase) > databases })
 }

@@ -10,7 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -179,7 +179,7 @@ func renew(t *testing.T, ctx context.Context, m *lab.Member, id clientv3.LeaseID
 func awaitListed(t *testing.T, m *lab.Member, id clientv3.LeaseID, want bool) {
 	t.Helper()
 	ctx, client := deadline(t), pb.NewLeaseClient(m.Conn(t))
-	testwait.For(t, fmt.Sprintf("%s lists lease %x: %v", m.Name, id, want), func() bool {
+	testkit.WaitFor(t, fmt.Sprintf("%s lists lease %x: %v", m.Name, id, want), func() bool {
 		r, err := client.LeaseLeases(ctx, &pb.LeaseLeasesRequest{})
 		check(t, err)
 		return slices.ContainsFunc(r.Leases, func(l *pb.LeaseStatus) bool { return l.ID == int64(id) }) == want
@@ -190,7 +190,7 @@ func awaitListed(t *testing.T, m *lab.Member, id clientv3.LeaseID, want bool) {
 func awaitGone(t *testing.T, m *lab.Member, key string) {
 	t.Helper()
 	ctx, client := deadline(t), pb.NewKVClient(m.Conn(t))
-	testwait.For(t, m.Name+" deletes "+key, func() bool {
+	testkit.WaitFor(t, m.Name+" deletes "+key, func() bool {
 		r, err := client.Range(ctx, &pb.RangeRequest{Key: []byte(key), Serializable: true})
 		check(t, err)
 		return len(r.Kvs) == 0

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -68,7 +68,7 @@ func (f *fallBehind) fall(t *testing.T, c *lab.Cluster, leads lab.Kind) *lab.Mem
 		f.write(t, others(c.Members, m), 100)
 		m.Start(t, kind)
 		got := false
-		testwait.For(t, fmt.Sprintf("%s (%s) has the database of %s (%s)", m.Name, m.Kind, leader.Name, leader.Kind), func() bool {
+		testkit.WaitFor(t, fmt.Sprintf("%s (%s) has the database of %s (%s)", m.Name, m.Kind, leader.Name, leader.Kind), func() bool {
 			got = leader.LogCount(sentDatabase) > sent && m.LogCount(appliedDatabase) > applied
 			return got || lab.LeaderOf(t, c.Members...) != leader
 		})

@@ -13,7 +13,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/client/concurrency"
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -154,7 +154,7 @@ func (s *scenario) failoverUnderLoad(t *testing.T, workers int, n int64, operati
 	}
 	progress := func(when string) {
 		goal := successes.Load() + n
-		testwait.For(t, fmt.Sprintf("%d operations succeed %s the failover", n, when), func() bool { return successes.Load() >= goal || t.Failed() })
+		testkit.WaitFor(t, fmt.Sprintf("%d operations succeed %s the failover", n, when), func() bool { return successes.Load() >= goal || t.Failed() })
 		if t.Failed() {
 			t.FailNow()
 		}

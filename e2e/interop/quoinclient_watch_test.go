@@ -9,7 +9,7 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -84,13 +84,13 @@ func testWatchFailover(t *testing.T, s *scenario) {
 		delete(watches, down.Name)
 		compacted = must[*client.GetResponse](t)(c.Get(s.ctx, prefix)).Header.Revision
 		for name, log := range watches { // the compaction would also cancel a watch that lags
-			testwait.For(t, "the watch on "+name+" catches up", func() bool { return slices.Contains(log().revisions, compacted) })
+			testkit.WaitFor(t, "the watch on "+name+" catches up", func() bool { return slices.Contains(log().revisions, compacted) })
 		}
 		must[*client.CompactResponse](t)(c.Compact(s.ctx, compacted))
 	})
 
 	var history []int64
-	testwait.NoError(t, "the watches deliver the history", func() error {
+	testkit.WaitNoError(t, "the watches deliver the history", func() error {
 		r, err := c.Get(s.ctx, prefix, client.WithPrefix(), client.WithKeysOnly()) // a put that timed out may be applied late
 		if err != nil {
 			return err
@@ -109,7 +109,7 @@ func testWatchFailover(t *testing.T, s *scenario) {
 		return nil
 	})
 	if disconnected != nil {
-		testwait.For(t, "the watch on the killed member closes", func() bool { return disconnected().closed })
+		testkit.WaitFor(t, "the watch on the killed member closes", func() bool { return disconnected().closed })
 		disconnected().expectCompacted(t, compacted, history)
 	}
 	expectWatchReplay(s.ctx, t, c, prefix, start, history)
@@ -122,11 +122,11 @@ func expectWatchReplay(ctx context.Context, t *testing.T, c *client.Client, pref
 	}
 	tail := history[len(history)-50:]
 	recent := watchFrom(tail[0])
-	testwait.NoError(t, "the watch replays the history", func() error { return recent().matches(tail) })
+	testkit.WaitNoError(t, "the watch replays the history", func() error { return recent().matches(tail) })
 
 	must[*client.CompactResponse](t)(c.Compact(ctx, tail[0]))
 	old := watchFrom(start)
-	testwait.For(t, "the watch from a compacted revision closes", func() bool {
+	testkit.WaitFor(t, "the watch from a compacted revision closes", func() bool {
 		log := old()
 		if log.closed && log.last.Err() == rpctypes.ErrCompacted && log.last.CompactRevision < tail[0] {
 			old = watchFrom(start) // the member had applied only the previous compaction
@@ -141,5 +141,5 @@ func expectWatchReplay(ctx context.Context, t *testing.T, c *client.Client, pref
 		t.Fatalf("deleted %d keys, want %d", r.Deleted, len(history))
 	}
 	want := slices.Concat(tail, slices.Repeat([]int64{r.Header.Revision}, len(history)))
-	testwait.NoError(t, "the watch delivers the deletes", func() error { return recent().matches(want) })
+	testkit.WaitNoError(t, "the watch delivers the deletes", func() error { return recent().matches(want) })
 }

@@ -7,7 +7,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -68,7 +68,7 @@ func TestRecoveredLearnerOfEtcd(t *testing.T) {
 	lab.AddMember(t, voter, learner, true)
 	learner.StartLearner(t, lab.Etcd)
 	putKey(t, voter, "a")
-	testwait.For(t, "the learner has the key", func() bool {
+	testkit.WaitFor(t, "the learner has the key", func() bool {
 		got, err := pb.NewKVClient(learner.Conn(t)).Range(deadline(t), &pb.RangeRequest{Key: []byte("a"), Serializable: true})
 		return err == nil && got.Count == 1
 	})

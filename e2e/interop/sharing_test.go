@@ -12,7 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -52,7 +52,7 @@ func waitFor(t *testing.T, m *lab.Member, prefix string, n int64) {
 	t.Helper()
 	kv := pb.NewKVClient(m.Conn(t))
 	request := &pb.RangeRequest{Key: []byte(prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix)), CountOnly: true}
-	testwait.For(t, fmt.Sprintf("%d keys have the prefix %s", n, prefix), func() bool {
+	testkit.WaitFor(t, fmt.Sprintf("%d keys have the prefix %s", n, prefix), func() bool {
 		return must[*pb.RangeResponse](t)(kv.Range(deadline(t), request)).Count == n
 	})
 }

@@ -8,7 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -56,7 +56,7 @@ func TestKubernetesCompactsUnderNoSpaceInMixedClusters(t *testing.T) {
 		expectEqualMembers(t, c.Members, key, 1)
 	}
 
-	testwait.For(t, "at most one alarm remains", func() bool { return len(alarms()) <= 1 })
+	testkit.WaitFor(t, "at most one alarm remains", func() bool { return len(alarms()) <= 1 })
 	if left := alarms(); len(left) != 1 || left[0].MemberID != idOf(etcd) {
 		t.Errorf("expected only the alarm of etcd, found %v", left)
 	}

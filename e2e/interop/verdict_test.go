@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -76,7 +76,7 @@ func storeVerdict(t *testing.T, m *lab.Member, fields string) {
 
 func awaitCondition(t *testing.T, m *lab.Member, code string) {
 	t.Helper()
-	testwait.For(t, m.Name+" is in the condition "+code, func() bool {
+	testkit.WaitFor(t, m.Name+" is in the condition "+code, func() bool {
 		r, err := http.Get(m.ClientURL + "/metrics")
 		if err != nil {
 			return false

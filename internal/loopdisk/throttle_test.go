@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/internal/cgroup"
 )
 
@@ -87,7 +87,7 @@ func TestAKilledProcessLeavesNoThrottleAndNoMount(t *testing.T) {
 	if err == nil || err.Error() != "signal: killed" {
 		t.Fatalf("%v: %s", err, out)
 	}
-	testwait.NoError(t, "remove the cgroup and the mount", func() error {
+	testkit.WaitNoError(t, "remove the cgroup and the mount", func() error {
 		mounts, err := os.ReadFile("/proc/self/mounts")
 		if _, statErr := os.Stat(string(out)); statErr == nil || strings.Contains(string(mounts), dir) {
 			return os.ErrExist
@@ -110,7 +110,7 @@ func throttleAndDie(t *testing.T, dir string) {
 	must(throttle.LimitIO(cgroup.IOLimit{Write: cgroup.IO{Bytes: 1000}}))
 	argv := throttle.Command(0, dd(d, "160")...)
 	must(exec.Command(argv[0], argv[1:]...).Start())
-	testwait.NoError(t, "start writing", func() error {
+	testkit.WaitNoError(t, "start writing", func() error {
 		_, err := os.Stat(filepath.Join(dir, "file"))
 		return err
 	})

@@ -19,7 +19,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/client"
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 
 	"quoin.dev/quoin/internal/build"
 	"quoin.dev/quoin/internal/launch"
@@ -146,9 +146,9 @@ func TestMemberKeepsWhatItAcknowledgedThroughPowerCuts(t *testing.T) {
 			for range repeats(2) {
 				before := l.count()
 				stop := l.start(t)
-				testwait.For(t, "some puts", func() bool { return l.count() > before+20 })
+				testkit.WaitFor(t, "some puts", func() bool { return l.count() > before+20 })
 				id := d.Set(Rule{Op: Fsync, Freeze: true, After: rng.IntN(40)})
-				testwait.For(t, "a sync that waits", func() bool { return d.Bit(id) > 0 })
+				testkit.WaitFor(t, "a sync that waits", func() bool { return d.Bit(id) > 0 })
 				must(t, m.Kill())
 				stop()
 				d.Clear(id)
@@ -181,7 +181,7 @@ func TestMemberStartsAfterAPowerCutOnItsFirstStart(t *testing.T) {
 		m := newMember(t, filepath.Join(mountpoint, fmt.Sprint("m", i)))
 		id := d.Set(Rule{Op: op, Freeze: true, After: after})
 		must(t, m.Launch(t.Context()))
-		testwait.For(t, "a call that waits, or a member that is ready", func() bool {
+		testkit.WaitFor(t, "a call that waits, or a member that is ready", func() bool {
 			return d.Bit(id) > 0 || strings.Contains(m.Log(), launch.ReadyLine)
 		})
 		must(t, m.Kill())
@@ -207,7 +207,7 @@ func TestMemberFindsDamage(t *testing.T) {
 	l := &load{member: m, acked: map[string]bool{}}
 	must(t, startMember(m))
 	stop := l.start(t)
-	testwait.For(t, "puts", func() bool { return l.count() > 200 })
+	testkit.WaitFor(t, "puts", func() bool { return l.count() > 200 })
 	stop()
 	must(t, m.Stop())
 	targets := []struct {
@@ -252,15 +252,15 @@ func TestMemberKeepsWhatItAcknowledgedAfterAFailedSync(t *testing.T) {
 			for range repeats(1) {
 				before := l.count()
 				stop := l.start(t)
-				testwait.For(t, "some puts", func() bool { return l.count() > before+20 })
+				testkit.WaitFor(t, "some puts", func() bool { return l.count() > before+20 })
 				id := d.Set(Rule{Op: Fsync, Path: file, Err: syscall.EIO, Drop: true, Times: 1, After: rng.IntN(10)})
-				testwait.For(t, "an end of the member", func() bool { return !m.Running() })
+				testkit.WaitFor(t, "an end of the member", func() bool { return !m.Running() })
 				stop()
 				d.Clear(id)
 				id = d.Set(Rule{Op: Fsync, Path: file, Freeze: true, After: rng.IntN(20)})
 				must(t, m.Launch(t.Context()))
 				stop = l.start(t)
-				testwait.For(t, "a sync that waits", func() bool { return d.Bit(id) > 0 })
+				testkit.WaitFor(t, "a sync that waits", func() bool { return d.Bit(id) > 0 })
 				must(t, m.Kill())
 				stop()
 				d.Clear(id)

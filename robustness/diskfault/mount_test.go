@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 )
 
 func TestMountPassesEverythingThrough(t *testing.T) {
@@ -114,7 +114,7 @@ func TestFrozenDiskLetsProcessesDie(t *testing.T) {
 			c := start(t, name, mountpoint)
 			c.line()
 			id := d.Set(Rule{Freeze: true})
-			testwait.For(t, "a call that waits", func() bool { return d.Bit(id) > 0 })
+			testkit.WaitFor(t, "a call that waits", func() bool { return d.Bit(id) > 0 })
 			c.kill()
 			d.Clear(id)
 			if name == "write" {
@@ -134,7 +134,7 @@ func TestFrozenDiskLetsMappersDie(t *testing.T) {
 	c.line()
 	id := d.Set(Rule{Op: Read, Freeze: true})
 	c.send("")
-	testwait.For(t, "a page that is read", func() bool { return d.Bit(id) > 0 })
+	testkit.WaitFor(t, "a page that is read", func() bool { return d.Bit(id) > 0 })
 	c.kill()
 }
 
@@ -145,7 +145,7 @@ func TestFrozenDiskOutlastsSignals(t *testing.T) {
 	c.line()
 	id := d.Set(Rule{Op: Fsync, Freeze: true})
 	c.send("")
-	testwait.For(t, "a sync that waits", func() bool { return d.Bit(id) > 0 })
+	testkit.WaitFor(t, "a sync that waits", func() bool { return d.Bit(id) > 0 })
 	for range 5 {
 		if err := c.cmd.Process.Signal(syscall.SIGURG); err != nil {
 			t.Fatal(err)
@@ -162,7 +162,7 @@ func TestUnmountEndsWhatWaits(t *testing.T) {
 	c := start(t, "write", mountpoint)
 	c.line()
 	id := d.Set(Rule{Freeze: true})
-	testwait.For(t, "a call that waits", func() bool { return d.Bit(id) > 0 })
+	testkit.WaitFor(t, "a call that waits", func() bool { return d.Bit(id) > 0 })
 	if err := d.Unmount(); err != nil {
 		t.Fatal(err)
 	}
@@ -264,7 +264,7 @@ func TestDatabasesSurvivePowerCuts(t *testing.T) {
 					acknowledged = found
 					// Cut the power during a sync.
 					id := d.Set(Rule{Op: Fsync, Freeze: true, After: rng.IntN(30)})
-					testwait.For(t, "a sync that waits", func() bool { return d.Bit(id) > 0 })
+					testkit.WaitFor(t, "a sync that waits", func() bool { return d.Bit(id) > 0 })
 					if output := c.kill(); len(output) > 0 {
 						if acknowledged, err = strconv.Atoi(output[len(output)-1]); err != nil {
 							t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 	"quoin.dev/quoin/robustness/history"
 
 	"quoin.dev/server/member"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/member"
+	"quoin.dev/storage/state/apply"
 )
 
 // checkConfiguration fails if a member has applied all that it knows to be committed, and raft has other voters or learners than its

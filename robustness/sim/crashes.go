@@ -11,10 +11,10 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/rare"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/lease"
 	"quoin.dev/server/member"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/lease"
 )
 
 // operatorAlarmID is the member ID in the alarms that the simulator raises. No member has it.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"quoin.dev/server/member"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 // This file holds the membership changes of epilogue Crashes.

@@ -12,9 +12,9 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/mvccpb"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/member"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/state/apply"
 )
 
 // Epilogue is what follows the plan of a run, after the clients have stopped and the record is complete. Each has its own checks.

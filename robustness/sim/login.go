@@ -11,8 +11,8 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/v3rpc/rpctypes"
 
-	"quoin.dev/server/auth"
 	"quoin.dev/server/member"
+	"quoin.dev/storage/state/auth"
 )
 
 // If the workload has enabled authentication, the epilogues log in as root at each member that they write through.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"quoin.dev/server/peer/memnet"
+	"quoin.dev/server/nettest"
 )
 
 // clientHost is where all clients run.
@@ -25,7 +25,7 @@ type route struct{ from, to string }
 // network adds overlapping faults to memnet. Members talk over TCP, so a lost packet is a delay, messages are lost only with their
 // connection, and they are reordered only between connections.
 type network struct {
-	*memnet.Network
+	*nettest.Network
 	latency time.Duration
 	// distance is the highest one-way delay between members, in addition to latency.
 	distance time.Duration
@@ -39,7 +39,7 @@ type network struct {
 
 func newNetwork(s Setup) *network {
 	n := &network{
-		Network: memnet.New(), latency: s.Latency, distance: s.RoundTrip / 2,
+		Network: nettest.NewNetwork(), latency: s.Latency, distance: s.RoundTrip / 2,
 		cuts: map[route]int{}, extra: map[string]time.Duration{}, lossy: map[string]int{}, blocked: map[route]time.Time{},
 	}
 	n.DelayFunc(n.delay)

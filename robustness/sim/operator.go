@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"quoin.dev/server/member"
-	"quoin.dev/server/membership"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/state/membership"
 )
 
 // This file holds operator actions. Other faults may make these requests fail; the checks verify the resulting state.

@@ -16,7 +16,7 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/quoin/robustness/sim/simruntime"
 
-	"quoin.dev/server/internal/base/errs"
+	"quoin.dev/server/errs"
 	"quoin.dev/server/member"
 	"quoin.dev/server/rpc"
 )

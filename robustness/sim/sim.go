@@ -26,8 +26,8 @@ import (
 	"quoin.dev/quoin/robustness/sim/simruntime"
 	"quoin.dev/quoin/robustness/workload"
 
-	"quoin.dev/server/auth"
 	"quoin.dev/server/member"
+	"quoin.dev/storage/state/auth"
 )
 
 // recoveryTimeout is how long a cluster without faults may take until every member serves.

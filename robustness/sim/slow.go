@@ -11,8 +11,8 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/lease"
 	"quoin.dev/server/member"
+	"quoin.dev/storage/state/lease"
 )
 
 // checkSteady fails if a request fails in a cluster that is slow, but has no fault.

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/member"
 	"quoin.dev/storage/layout"
+	"quoin.dev/storage/state/apply"
 )
 
 // The checks of an epilogue with wrong values. The simulator knows the right value, and samples what each member stores and serves.

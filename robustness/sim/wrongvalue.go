@@ -21,11 +21,11 @@ import (
 	"quoin.dev/api/mvccpb"
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/schema"
+	"quoin.dev/storage/state/apply"
 )
 
 // The faults in this file change data and leave every checksum valid, as bad memory or a faulty network card does.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/robustness/history"
 )
 
@@ -16,13 +16,13 @@ func TestTheLogGoesOnOverARestart(t *testing.T) {
 	defer w.Stop()
 	for range 2 {
 		reached := w.Acknowledged() + 30
-		testwait.For(t, "writes are acknowledged", func() bool { return w.Acknowledged() >= reached })
+		testkit.WaitFor(t, "writes are acknowledged", func() bool { return w.Acknowledged() >= reached })
 		m.stop()
 		m.start(t)
 	}
 	reached := w.Acknowledged() + 30
-	testwait.For(t, "writes are acknowledged again", func() bool { return w.Acknowledged() >= reached })
-	testwait.For(t, "the log is read again", func() bool { return len(r.Watches()) >= 3 })
+	testkit.WaitFor(t, "writes are acknowledged again", func() bool { return w.Acknowledged() >= reached })
+	testkit.WaitFor(t, "the log is read again", func() bool { return len(r.Watches()) >= 3 })
 	w.Stop()
 	checkConsistent(t, r)
 	checkComplete(t, r, m.Target)
@@ -40,7 +40,7 @@ func TestClientsLeaveAMemberThatIsGone(t *testing.T) {
 	r := NewRecorder()
 	w := Start(t.Context(), Options{Seed: 1, Recorder: r, Targets: []Target{gone, m.Target}}, Mixed{Clients: 4})
 	defer w.Stop()
-	testwait.For(t, "all clients get answers", func() bool {
+	testkit.WaitFor(t, "all clients get answers", func() bool {
 		served := map[int]bool{}
 		for _, op := range r.Operations() {
 			served[op.Client] = served[op.Client] || op.Outcome == history.OK
@@ -63,9 +63,9 @@ func TestTargetsComeAndGo(t *testing.T) {
 	watched := func() bool {
 		return slices.ContainsFunc(r.Watches(), func(w history.Watch) bool { return w.Member == "late" })
 	}
-	testwait.For(t, "the new target is watched", watched)
+	testkit.WaitFor(t, "the new target is watched", watched)
 	w.RemoveTarget("late")
-	testwait.For(t, "the watch of what was taken away ends", func() bool {
+	testkit.WaitFor(t, "the watch of what was taken away ends", func() bool {
 		return slices.ContainsFunc(r.Watches(), func(w history.Watch) bool { return strings.Contains(w.Error, errRemoved.Error()) })
 	})
 	w.Stop()
@@ -87,7 +87,7 @@ func TestTheLogBeginsWhereThePastBegins(t *testing.T) {
 	r := NewRecorder()
 	w := Start(t.Context(), Options{Recorder: r, Targets: []Target{m.Target}})
 	defer w.Stop()
-	testwait.For(t, "the log goes on", func() bool { return len(r.Watches()) == 2 && len(r.Watches()[1].Heard) > 1 })
+	testkit.WaitFor(t, "the log goes on", func() bool { return len(r.Watches()) == 2 && len(r.Watches()[1].Heard) > 1 })
 	w.Stop()
 	all := r.Watches()
 	if all[0].Heard[1].Response.CompactRevision != 8 || !strings.Contains(all[0].Error, "compacted") || all[1].Resumes != 0 || all[1].Request.StartRevision != 8 {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/robustness/history"
 )
 
@@ -31,7 +31,7 @@ func loadFor(t *testing.T, o Options, enough func(r *Recorder) bool, kinds ...Ki
 	o.Recorder = NewRecorder()
 	w := Start(t.Context(), o, kinds...)
 	defer w.Stop()
-	testwait.For(t, "enough was recorded", func() bool { return enough(o.Recorder) })
+	testkit.WaitFor(t, "enough was recorded", func() bool { return enough(o.Recorder) })
 	w.Stop()
 	if w.Loaded() == 0 {
 		t.Error("it is not known when the load ended")
@@ -214,7 +214,7 @@ func TestReadersStayWithAFailedMember(t *testing.T) {
 func TestStopIsBounded(t *testing.T) {
 	r := NewRecorder()
 	w := Start(t.Context(), Options{Recorder: r, Targets: []Target{unreachableTarget(t)}}, Mixed{})
-	testwait.For(t, "calls are made", func() bool { return len(r.Operations()) > 0 })
+	testkit.WaitFor(t, "calls are made", func() bool { return len(r.Operations()) > 0 })
 	begin := time.Now()
 	w.Stop()
 	if took := time.Since(begin); took > stopGrace+drainTimeout+headTimeout {

@@ -9,8 +9,8 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/api/rpctypes"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/pkg/testport"
-	"quoin.dev/pkg/testwait"
 	"quoin.dev/quoin/internal/launch"
 	"quoin.dev/server/config"
 	"quoin.dev/server/embed"
@@ -75,7 +75,7 @@ func (m *testMember) startProcess(t *testing.T, binary string) {
 		t.Fatal(err)
 	}
 	c, _ := oneClient(t, m.Target)
-	testwait.For(t, "the server answers", func() bool {
+	testkit.WaitFor(t, "the server answers", func() bool {
 		_, err := c.read(getRequest("k"))
 		return err == nil || matchesError(err, rpctypes.ErrGRPCUserEmpty)
 	})

@@ -17,7 +17,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/api/v3lockpb"
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/robustness/history"
 )
 
@@ -130,7 +130,7 @@ func TestWhatAMemberWasKilledInIsUnknown(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Now that the server is down, no call reaches it. The client may notice the closed connection later than the failed call.
-	testwait.For(t, "a call is refused", func() bool {
+	testkit.WaitFor(t, "a call is refused", func() bool {
 		_, _ = c.put(putRequest("k", "v"))
 		all := r.Operations()
 		return all[len(all)-1].Outcome == history.Refused

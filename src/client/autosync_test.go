@@ -12,8 +12,8 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/pkg/testport"
-	"quoin.dev/pkg/testwait"
 )
 
 func (m *member) advertise(urls ...string) {
@@ -32,13 +32,13 @@ func TestAutoSyncKeepsTheClusterInReach(t *testing.T) {
 	if _, err := c.Put(within(t), "k", "v"); err != nil {
 		t.Fatal(err)
 	}
-	testwait.For(t, "the log says that the endpoints stay", func() bool { return logs.FilterMessageSnippet("failed to auto-sync").Len() > 0 })
+	testkit.WaitFor(t, "the log says that the endpoints stay", func() bool { return logs.FilterMessageSnippet("failed to auto-sync").Len() > 0 })
 	if _, err := c.Put(within(t), "k", "v"); err != nil || c.Endpoints()[0] != m.address {
 		t.Errorf("error %v with endpoints %q", err, c.Endpoints())
 	}
 	late := start(t, &member{}, listenOn(t, unreachable))
 	late.advertise("http://" + unreachable)
-	testwait.For(t, "the advertised endpoint is used", func() bool { return c.Endpoints()[0] == "http://"+unreachable })
+	testkit.WaitFor(t, "the advertised endpoint is used", func() bool { return c.Endpoints()[0] == "http://"+unreachable })
 }
 
 // A cluster that moved while its client was away is found through the endpoint that the program knows.
@@ -48,11 +48,11 @@ func TestAutoSyncReturnsToTheGivenEndpoints(t *testing.T) {
 	old.advertise(old.address)
 	moved.advertise(moved.address)
 	c := open(t, client.Config{AutoSyncInterval: time.Millisecond}, given)
-	testwait.For(t, "the advertised endpoint is used", func() bool { return slices.Equal(c.Endpoints(), []string{old.address}) })
+	testkit.WaitFor(t, "the advertised endpoint is used", func() bool { return slices.Equal(c.Endpoints(), []string{old.address}) })
 	given.advertise(moved.address)
 	old.server.Stop()
-	testwait.For(t, "the cluster is found again", func() bool { return slices.Equal(c.Endpoints(), []string{moved.address}) })
-	testwait.For(t, "requests go there", func() bool { return rounds(t, c, 3, moved)[0] == 3 })
+	testkit.WaitFor(t, "the cluster is found again", func() bool { return slices.Equal(c.Endpoints(), []string{moved.address}) })
+	testkit.WaitFor(t, "requests go there", func() bool { return rounds(t, c, 3, moved)[0] == 3 })
 }
 
 // Members that nobody told their address advertise localhost, where the client may have another cluster.
@@ -63,12 +63,12 @@ func TestAutoSyncStaysWithItsCluster(t *testing.T) {
 	m.advertise(stranger.address)
 	second.advertise(stranger.address, second.address)
 	c := open(t, client.Config{AutoSyncInterval: time.Millisecond, Logger: zap.New(core)}, m)
-	testwait.For(t, "the log says that the endpoints stay", func() bool { return logs.FilterMessageSnippet("failed to auto-sync").Len() > 0 })
+	testkit.WaitFor(t, "the log says that the endpoints stay", func() bool { return logs.FilterMessageSnippet("failed to auto-sync").Len() > 0 })
 	if why := fmt.Sprint(logs.All()[0].ContextMap()["error"]); !strings.Contains(why, "another cluster") {
 		t.Errorf("logged %q", why)
 	}
 	m.advertise(stranger.address, second.address)
-	testwait.For(t, "only the member of the cluster is used", func() bool { return slices.Equal(c.Endpoints(), []string{second.address}) })
+	testkit.WaitFor(t, "only the member of the cluster is used", func() bool { return slices.Equal(c.Endpoints(), []string{second.address}) })
 	if stranger.lists.Load() != 0 {
 		t.Error("the stranger was asked for its members")
 	}

@@ -21,7 +21,7 @@ import (
 	"quoin.dev/api/mvccpb"
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/pkg/tlsfiles"
 	"quoin.dev/pkg/tlsfiles/certtest"
 )
@@ -106,8 +106,8 @@ func TestAutoSync(t *testing.T) {
 	a.members = []*pb.Member{{Name: "b", ClientURLs: []string{b.address}}}
 	b.members = a.members
 	c := open(t, client.Config{AutoSyncInterval: time.Millisecond}, a)
-	testwait.For(t, "the endpoints are replaced", func() bool { return c.Endpoints()[0] == b.address })
-	testwait.For(t, "the new member is asked", func() bool { return b.lists.Load() > 0 })
+	testkit.WaitFor(t, "the endpoints are replaced", func() bool { return c.Endpoints()[0] == b.address })
+	testkit.WaitFor(t, "the new member is asked", func() bool { return b.lists.Load() > 0 })
 }
 
 func TestRejectOldCluster(t *testing.T) {
@@ -166,7 +166,7 @@ func TestTLS(t *testing.T) {
 	c := open(t, client.Config{TLS: store.Client(), Endpoints: []string{"https://" + closed.address, "http://" + plain.address}})
 	settle(t, c, closed, plain)
 	c.SetEndpoints(closed.address) // without a scheme the configuration decides
-	testwait.For(t, "TLS is used", func() bool { return rounds(t, c, 5, closed)[0] == 5 })
+	testkit.WaitFor(t, "TLS is used", func() bool { return rounds(t, c, 5, closed)[0] == 5 })
 
 	stranger := open(t, client.Config{Endpoints: []string{"https://" + closed.address}})
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)

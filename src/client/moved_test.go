@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"quoin.dev/client"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/pkg/testport"
-	"quoin.dev/pkg/testwait"
 )
 
 // A member that was removed from its cluster may run on, cut off from the others: it tells of nothing more, and its connection
@@ -34,7 +34,7 @@ func TestWatchStaysWhileNoOtherEndpointIsReached(t *testing.T) {
 	m, c, d, ch := watchOne(t, client.Config{})
 	address := testport.Unused(t)
 	c.SetEndpoints(address)
-	testwait.For(t, "the new endpoint is tried", func() bool { return c.Unreachable() != nil })
+	testkit.WaitFor(t, "the new endpoint is tried", func() bool { return c.Unreachable() != nil })
 	d.say(t, told(0, 8))
 	expect(t, ch, 8)
 	late := start(t, &member{}, listenOn(t, address))

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"quoin.dev/client"
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/pkg/tlsfiles/certtest"
 )
 
@@ -136,12 +136,12 @@ func TestEachEndpointIsVerifiedByItsHost(t *testing.T) {
 		t.Errorf("asked for %q", got)
 	}
 	c.SetEndpoints("https://" + byName.address) // whose certificate does not name the address
-	testwait.For(t, "the member is refused by its address", func() bool {
+	testkit.WaitFor(t, "the member is refused by its address", func() bool {
 		err := c.Unreachable()
 		return err != nil && strings.Contains(err.Error(), "certificate for 127.0.0.1")
 	})
 	c.SetEndpoints("localhost:" + port)
-	testwait.For(t, "the member is reached by its name", func() bool { return rounds(t, c, 3, &byName.member)[0] == 3 })
+	testkit.WaitFor(t, "the member is reached by its name", func() bool { return rounds(t, c, 3, &byName.member)[0] == 3 })
 }
 
 func TestAuthorityOfTheProgram(t *testing.T) {

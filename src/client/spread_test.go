@@ -11,8 +11,8 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/pkg/testport"
-	"quoin.dev/pkg/testwait"
 )
 
 // rounds makes n gets that must all succeed and returns how many each member answered.
@@ -36,7 +36,7 @@ func rounds(t *testing.T, c *client.Client, n int, members ...*member) []int64 {
 // settle waits until requests are spread evenly over the members. Before the health of each is known, one may come and go.
 func settle(t *testing.T, c *client.Client, members ...*member) {
 	t.Helper()
-	testwait.For(t, "every member answers 10 requests", func() bool {
+	testkit.WaitFor(t, "every member answers 10 requests", func() bool {
 		for _, n := range rounds(t, c, 10*len(members), members...) {
 			if n != 10 {
 				return false
@@ -68,7 +68,7 @@ func TestStoppedMemberIsLeft(t *testing.T) {
 		t.Errorf("the member that is left answered %d of 20", n[0])
 	}
 	b.server.Stop()
-	testwait.For(t, "a put without any member waits until its deadline", func() bool {
+	testkit.WaitFor(t, "a put without any member waits until its deadline", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
 		_, err := c.Put(ctx, "k", "v")
@@ -103,14 +103,14 @@ func TestMemberThatReportsUnhealthyIsAvoided(t *testing.T) {
 	c := open(t, client.Config{}, a, b)
 	settle(t, c, a, b)
 	a.health.SetServingStatus("", healthpb.HealthCheckResponse_NOT_SERVING)
-	testwait.For(t, "the unhealthy member is avoided", func() bool { return rounds(t, c, 10, a)[0] == 0 })
+	testkit.WaitFor(t, "the unhealthy member is avoided", func() bool { return rounds(t, c, 10, a)[0] == 0 })
 	b.health.SetServingStatus("", healthpb.HealthCheckResponse_NOT_SERVING)
-	testwait.For(t, "with no healthy member the others serve", func() bool {
+	testkit.WaitFor(t, "with no healthy member the others serve", func() bool {
 		n := rounds(t, c, 10, a, b)
 		return n[0] > 0 && n[1] > 0
 	})
 	a.health.SetServingStatus("", healthpb.HealthCheckResponse_SERVING)
-	testwait.For(t, "the healthy member serves alone", func() bool { return rounds(t, c, 10, b)[0] == 0 })
+	testkit.WaitFor(t, "the healthy member serves alone", func() bool { return rounds(t, c, 10, b)[0] == 0 })
 }
 
 // A member can be connected and report nothing, and yet fail every request, as one on the wrong side of a partition.
@@ -145,7 +145,7 @@ func TestSetEndpoints(t *testing.T) {
 	if got := c.Endpoints(); len(got) != 1 || got[0] != "http://"+b.address {
 		t.Errorf("endpoints %v", got)
 	}
-	testwait.For(t, "requests go to the new endpoint", func() bool { return rounds(t, c, 5, b)[0] == 5 })
+	testkit.WaitFor(t, "requests go to the new endpoint", func() bool { return rounds(t, c, 5, b)[0] == 5 })
 	c.SetEndpoints()
 	if len(c.Endpoints()) != 1 {
 		t.Error("an empty list took the last endpoint away")

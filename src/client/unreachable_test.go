@@ -29,8 +29,8 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/pkg/testport"
-	"quoin.dev/pkg/testwait"
 	"quoin.dev/pkg/tlsfiles/certtest"
 )
 
@@ -67,7 +67,7 @@ func trusting(t *testing.T, ca *certtest.Authority) *tls.Config {
 func errorAfterFailures(t *testing.T, c *client.Client) *client.UnreachableError {
 	t.Helper()
 	var why *client.UnreachableError
-	testwait.For(t, "each endpoint has failed", func() bool {
+	testkit.WaitFor(t, "each endpoint has failed", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 		defer cancel()
 		_, err := c.Get(ctx, "k")
@@ -205,7 +205,7 @@ func TestEndsThatAreNoFailureToConnect(t *testing.T) {
 		return ctx.Err()
 	}}, listen(t))
 	c = open(t, client.Config{Endpoints: []string{testport.Unused(t)}}, slow)
-	testwait.For(t, "a member is connected", func() bool {
+	testkit.WaitFor(t, "a member is connected", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 		defer cancel()
 		_, err := c.Put(ctx, "k", "v")
@@ -240,12 +240,12 @@ func TestOutageIsLogged(t *testing.T) {
 		c.Watch(ctx, "k")
 	}()
 	began := func() int { return logs.FilterMessageSnippet("no member can be reached").Len() }
-	testwait.For(t, "the outage is logged", func() bool { return began() > 0 })
+	testkit.WaitFor(t, "the outage is logged", func() bool { return began() > 0 })
 	if why := fmt.Sprint(logs.All()[0].ContextMap()["error"]); !strings.Contains(why, "http://"+address+": connection refused") {
 		t.Errorf("logged %q", why)
 	}
 	start(t, &member{}, listenOn(t, address))
-	testwait.For(t, "its end is logged", func() bool { return logs.FilterMessageSnippet("reconnected to a member").Len() == 1 })
+	testkit.WaitFor(t, "its end is logged", func() bool { return logs.FilterMessageSnippet("reconnected to a member").Len() == 1 })
 	if began() != 1 {
 		t.Errorf("logged %d times", began())
 	}

@@ -38,9 +38,9 @@ func TestStaleFilesAreNamedAndMended(t *testing.T) {
 	}
 	edit("src/pkg/vfs/BUILD.bazel", `"mem.go",`, "")
 	edit(moduleFile, `"org_uber_go_zap",`, `"org_uber_go_zip",`)
-	g.Expect(os.Remove("src/server/lease/BUILD.bazel")).To(Succeed())
+	g.Expect(os.Remove("src/storage/state/lease/BUILD.bazel")).To(Succeed())
 	g.Expect(run(true)).To(MatchError(Equal(
-		"stale: MODULE.bazel, src/pkg/vfs/BUILD.bazel, src/server/lease/BUILD.bazel; run `go run ./tools/buildfiles`")))
+		"stale: MODULE.bazel, src/pkg/vfs/BUILD.bazel, src/storage/state/lease/BUILD.bazel; run `go run ./tools/buildfiles`")))
 	g.Expect(run(false)).To(Succeed())
 	g.Expect(run(true)).To(Succeed())
 }

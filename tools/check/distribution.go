@@ -74,7 +74,7 @@ func (b *builder) check(c *counts, args ...string) {
 const noServer = "--batch"
 
 // bazelSample is what Bazel tests on every change.
-var bazelSample = []string{"//src/server/oneport/...", "//src/storage/..."}
+var bazelSample = []string{"//src/server/port/oneport/...", "//src/storage/..."}
 
 // bazelCommand returns the arguments that build or test at a level. Both need the same flags to share their results.
 func bazelCommand(name string, to level) []string {

@@ -11,8 +11,8 @@ import (
 
 // concurrent lists the packages in which a data race can lose data. The tests of member also run most others of the server.
 var concurrent = []string{
-	"quoin.dev/server/member", "quoin.dev/server/raftnode", "quoin.dev/server/peer", "quoin.dev/server/lease", "quoin.dev/server/watch",
-	"quoin.dev/server/auth/...", "quoin.dev/server/internal/disk/...", "quoin.dev/server/internal/request/...",
+	"quoin.dev/server/member", "quoin.dev/server/internal/consensus/raftnode", "quoin.dev/server/internal/consensus/peer", "quoin.dev/storage/state/lease", "quoin.dev/server/internal/data/watch",
+	"quoin.dev/storage/state/auth/...", "quoin.dev/server/internal/disk/...", "quoin.dev/server/internal/request/...",
 	"quoin.dev/server/internal/safety/...", "quoin.dev/storage/...",
 }
 

@@ -31,7 +31,7 @@ var pages = map[string]tables{
 }
 
 func conditions() (string, error) {
-	cmd := exec.Command("go", "run", "./src/server/internal/safety/health/manual")
+	cmd := exec.Command("go", "run", "./src/server/internal/base/health/manual")
 	cmd.Stderr = os.Stderr
 	table, err := cmd.Output()
 	return string(table), err

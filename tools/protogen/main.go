@@ -32,7 +32,7 @@ import (
 
 const (
 	protoRoot   = "src/api"
-	gatewayRoot = "src/server/gateway/internal"
+	gatewayRoot = "src/server/port/jsonapi/internal"
 )
 
 // plugins are run as `go tool NAME`, in this order, each with its parameter and the folder of what it generates.

@@ -11,15 +11,15 @@ import (
 
 // guarded matches the code that guards data: consensus, storage, the state machine, the request path and the safeguards.
 var guarded = []string{
-	"quoin.dev/server/raftnode",
+	"quoin.dev/server/internal/consensus/raftnode",
 	"quoin.dev/storage/wal", "quoin.dev/storage/backend", "quoin.dev/storage/mvcc/...",
-	"quoin.dev/server/apply", "quoin.dev/server/auth/...", "quoin.dev/server/lease", "quoin.dev/server/watch",
+	"quoin.dev/storage/state/apply", "quoin.dev/storage/state/auth/...", "quoin.dev/storage/state/lease", "quoin.dev/server/internal/data/watch",
 	"quoin.dev/server/rpc", "quoin.dev/server/internal/request/...",
-	"quoin.dev/server/corrupt", "quoin.dev/server/internal/safety/...",
+	"quoin.dev/server/internal/safety/compare", "quoin.dev/server/internal/safety/...",
 }
 
 // aids lists the packages among those that only tests import.
-var aids = []string{"quoin.dev/server/internal/safety/health/manual"}
+var aids = []string{"quoin.dev/server/internal/base/health/manual"}
 
 // shipped matches the packages whose unit tests can reach that code.
 var shipped = []string{

@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -92,7 +92,7 @@ func (d *destination) expectCopies(n int) []fullCopy {
 // awaitVerified waits until there are at least n copies, and the newest has been compared with the cluster.
 func (d *destination) awaitVerified(n int) {
 	d.t.Helper()
-	testwait.For(d.t, fmt.Sprint("verified copy number ", n), func() bool {
+	testkit.WaitFor(d.t, fmt.Sprint("verified copy number ", n), func() bool {
 		if len(d.files("manifests/*/verification_*.json")) < n {
 			return false
 		}
@@ -156,7 +156,7 @@ func (d *daemon) metric(name string) float64 {
 
 func (d *daemon) awaitMetric(name string, least float64) {
 	d.t.Helper()
-	testwait.For(d.t, fmt.Sprintf("quoin_backup_%s to reach %.0f", name, least), func() bool { return d.metric(name) >= least })
+	testkit.WaitFor(d.t, fmt.Sprintf("quoin_backup_%s to reach %.0f", name, least), func() bool { return d.metric(name) >= least })
 }
 
 // awaitStored waits until the daemon reports that s is stored, and returns s.

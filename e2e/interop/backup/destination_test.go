@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -64,7 +64,7 @@ func forEachKind(t *testing.T, test func(t *testing.T, kind string)) {
 
 func (d *destination) awaitServer() {
 	d.t.Helper()
-	testwait.For(d.t, "the S3 server", func() bool {
+	testkit.WaitFor(d.t, "the S3 server", func() bool {
 		d.server.signal(0)
 		conn, err := net.Dial("tcp", d.address)
 		return err == nil && conn.Close() == nil

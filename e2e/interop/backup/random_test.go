@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -115,7 +115,7 @@ func (r *faultRun) round(duration time.Duration) {
 	r.injectFaults(duration)
 	samples := stop()
 	final := r.tool.awaitStored(r.finalState(servers[0]))
-	testwait.For(r.t, "a second verification", func() bool { r.checkVerifications(); return len(r.verifications) > 1 })
+	testkit.WaitFor(r.t, "a second verification", func() bool { r.checkVerifications(); return len(r.verifications) > 1 })
 	r.tool.kill()
 	if r.second != nil {
 		r.second.kill()
@@ -129,7 +129,7 @@ func (r *faultRun) round(duration time.Duration) {
 
 // finalState waits until all keys with leases have expired.
 func (r *faultRun) finalState(s *server) (final state) {
-	testwait.For(r.t, "the leases to expire", func() bool {
+	testkit.WaitFor(r.t, "the leases to expire", func() bool {
 		ctx, cancel := context.WithTimeout(r.t.Context(), 5*requestTimeout)
 		defer cancel()
 		var err error

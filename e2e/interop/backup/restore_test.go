@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -46,7 +46,7 @@ func TestClusterRestoreUnderWatcher(t *testing.T) {
 	for _, m := range c.Members {
 		connect(t, m).expect(latest)
 	}
-	testwait.For(t, "the new timeline's verification", func() bool { return len(d.expectNoFailedVerification()) > 1 })
+	testkit.WaitFor(t, "the new timeline's verification", func() bool { return len(d.expectNoFailedVerification()) > 1 })
 	tool.kill()
 	d.expectRestore(lab.Quoin, latest)
 }
@@ -73,7 +73,7 @@ func TestCopyOlderThanItsLeases(t *testing.T) {
 		if err != nil || r.GrantedTTL != 3600 || len(r.Keys) != 2 {
 			t.Fatalf("the long lease: %+v, %v", r, err)
 		}
-		testwait.For(t, "the short leases to expire", func() bool { return s.state(0).revision == leased.revision+2 })
+		testkit.WaitFor(t, "the short leases to expire", func() bool { return s.state(0).revision == leased.revision+2 })
 	}
 	s.client.Close()
 	s = connect(t, s.Member)
@@ -100,7 +100,7 @@ func TestRestoreAtTime(t *testing.T) {
 		stored := tool.awaitStored(s.put(3, 100))
 		at := time.Now().Add(time.Millisecond) // the resolution of stored times
 		states[flag(at)] = stored
-		testwait.For(t, "the clock", func() bool { return time.Since(at) > time.Millisecond })
+		testkit.WaitFor(t, "the clock", func() bool { return time.Since(at) > time.Millisecond })
 	}
 	tool.awaitStored(s.put(3, 100))
 	d.succeeds("once", s.flag())

@@ -13,7 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/pkg/tlsfiles/certtest"
 	"quoin.dev/quoin/internal/launch"
 )
@@ -196,7 +196,7 @@ func (m *Member) LogCount(text string) int { return strings.Count(m.Log(), text)
 // AwaitLog waits until Log contains a text.
 func (m *Member) AwaitLog(t testing.TB, text string) {
 	t.Helper()
-	testwait.For(t, fmt.Sprintf("%s (%s) logs %q", m.Name, m.Kind, text), func() bool { return m.LogCount(text) > 0 })
+	testkit.WaitFor(t, fmt.Sprintf("%s (%s) logs %q", m.Name, m.Kind, text), func() bool { return m.LogCount(text) > 0 })
 }
 
 // FreeAddress reserves a loopback address until the end of the test.

@@ -11,7 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 )
 
 // Succeeding repeats a call until it succeeds: a change of membership waits until members are connected for long enough, and
@@ -19,7 +19,7 @@ import (
 func Succeeding[T any](t testing.TB, call func() (T, error)) T {
 	t.Helper()
 	var v T
-	testwait.NoError(t, "the call succeeds", func() (err error) { v, err = call(); return err })
+	testkit.WaitNoError(t, "the call succeeds", func() (err error) { v, err = call(); return err })
 	return v
 }
 

@@ -8,7 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -59,7 +59,7 @@ func (a accounts) verify(t *testing.T, m *lab.Member) {
 	allKeys(t, m) // It has applied every change now.
 	root, ctx := m.Conn(t), lab.Context(t)
 	for _, one := range a {
-		testwait.NoError(t, "the account has its permissions", func() error {
+		testkit.WaitNoError(t, "the account has its permissions", func() error {
 			who := fmt.Sprintf("%s on %s (%s)", one.user, m.Name, m.Kind)
 			login, err := pb.NewAuthClient(root).Authenticate(ctx, &pb.AuthenticateRequest{Name: one.user, Password: one.password})
 			if err != nil {

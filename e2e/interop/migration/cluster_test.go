@@ -15,7 +15,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -103,7 +103,7 @@ func idOf(t *testing.T, m *lab.Member) uint64 {
 // lead makes m the leader of the members.
 func lead(t *testing.T, m *lab.Member, members []*lab.Member) {
 	t.Helper()
-	testwait.NoError(t, m.Name+" becomes the leader", func() error {
+	testkit.WaitNoError(t, m.Name+" becomes the leader", func() error {
 		leader := lab.LeaderOf(t, members...)
 		if leader == m {
 			return nil
@@ -147,7 +147,7 @@ func awaitVersion(t *testing.T, want string, members ...*lab.Member) {
 	t.Helper()
 	for _, m := range members {
 		client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{TLSClientConfig: m.TLSAs(m.As), DisableKeepAlives: true}}
-		testwait.NoError(t, "the cluster version is "+want, func() error {
+		testkit.WaitNoError(t, "the cluster version is "+want, func() error {
 			response, err := client.Get(m.ClientURL + "/version")
 			if err != nil {
 				return err
@@ -174,7 +174,7 @@ var trouble = regexp.MustCompile(`damage|lost its data|has rejoined|is excluded 
 func expectHealthy(t *testing.T, members ...*lab.Member) {
 	t.Helper()
 	revision := put(t, members[0], "healthy") // Old versions cannot hash the compacted revision.
-	testwait.NoError(t, "the members agree", func() error {
+	testkit.WaitNoError(t, "the members agree", func() error {
 		var states []string
 		for _, m := range members {
 			hash, err := pb.NewMaintenanceClient(m.Conn(t)).HashKV(lab.Context(t), &pb.HashKVRequest{Revision: revision})

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -97,7 +97,7 @@ func truncateLog(t *testing.T, m *lab.Member) {
 func startFromSnapshot(t *testing.T, m *lab.Member, kind lab.Kind) {
 	before := m.LogCount(appliedSnapshot)
 	m.Start(t, kind)
-	testwait.For(t, fmt.Sprintf("%s (%s) installs a snapshot", m.Name, kind), func() bool {
+	testkit.WaitFor(t, fmt.Sprintf("%s (%s) installs a snapshot", m.Name, kind), func() bool {
 		return m.LogCount(appliedSnapshot) != before
 	})
 	m.Kill(t)

@@ -15,7 +15,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 	"quoin.dev/quoin/internal/launch"
 )
@@ -85,7 +85,7 @@ func TestPatroniKeepsItsLeader(t *testing.T) {
 		must(t, replica.Launch(t.Context()))
 		replica.awaitLog(t, "a secondary, and following a leader")
 	}
-	testwait.NoError(t, "the replica catches up", func() error {
+	testkit.WaitNoError(t, "the replica catches up", func() error {
 		if got, err := replica.query(t, "select count(*), pg_is_in_recovery() from swaps"); got != "2|t" {
 			return fmt.Errorf("the replica returned %q and error %v, want 2 rows in recovery", got, err)
 		}
@@ -133,7 +133,7 @@ func startPatroni(t *testing.T, name, bin string, c *lab.Cluster) patroni {
 func (p patroni) awaitLog(t *testing.T, text string) {
 	t.Helper()
 	before := strings.Count(p.Log(), text)
-	testwait.For(t, fmt.Sprintf("%s logs %q", p.Name, text), func() bool {
+	testkit.WaitFor(t, fmt.Sprintf("%s logs %q", p.Name, text), func() bool {
 		return strings.Count(p.Log(), text) != before
 	})
 }

@@ -14,7 +14,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/pkg/tlsfiles/certtest"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
@@ -108,7 +108,7 @@ func roundTrip(t *testing.T, old lab.Kind, r route) {
 // awaitFinalSnapshot waits for the raft snapshot that follows the finalization. Without it, etcd 3.4 may miss the new cluster version.
 func awaitFinalSnapshot(t *testing.T, m *lab.Member) {
 	t.Helper()
-	testwait.For(t, m.Name+" saves a snapshot with cluster version "+finalVersion, func() bool {
+	testkit.WaitFor(t, m.Name+" saves a snapshot with cluster version "+finalVersion, func() bool {
 		files, err := filepath.Glob(filepath.Join(m.Dir, "member", "snap", "*.snap"))
 		must(t, err)
 		return slices.ContainsFunc(files, func(file string) bool {
@@ -221,7 +221,7 @@ func (c *trip) addLearner(t *testing.T) {
 	lab.AddMember(t, first, c.learner, true)
 	expectHealthy(t, c.Members...) // The learner may ask any of them for the member list.
 	c.learner.StartLearner(t, first.Kind)
-	testwait.For(t, c.learner.Name+" publishes its name", func() bool {
+	testkit.WaitFor(t, c.learner.Name+" publishes its name", func() bool {
 		return slices.ContainsFunc(lab.MembersOf(t, first), func(m *pb.Member) bool { return m.Name == c.learner.Name })
 	})
 }
@@ -270,7 +270,7 @@ func (c *trip) purgeWALs(t *testing.T) {
 	}
 	startAll(t, c.Cluster, kind)
 	for _, segment := range oldest {
-		testwait.For(t, segment+" is purged", func() bool {
+		testkit.WaitFor(t, segment+" is purged", func() bool {
 			_, err := os.Stat(segment)
 			return os.IsNotExist(err)
 		})

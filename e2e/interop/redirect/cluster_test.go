@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -50,7 +50,7 @@ func start(t *testing.T, o options) *cluster {
 	c.network = c.StartRelayed(t, o.roundTrip)
 	ctx := lab.Context(t)
 	for _, m := range c.Members {
-		testwait.For(t, m.Name+" is ready", func() bool { return ready(m) })
+		testkit.WaitFor(t, m.Name+" is ready", func() bool { return ready(m) })
 	}
 	if o.password {
 		cl := lab.Client(t, c.Members...)
@@ -150,7 +150,7 @@ func (c *cluster) inject(fault func(*cluster, *lab.Member), m *lab.Member) {
 	const line = "redirecting clients to other members"
 	before := m.LogCount(line)
 	fault(c, m)
-	testwait.For(c.t, m.Name+" redirects", func() bool { return m.LogCount(line) > before })
+	testkit.WaitFor(c.t, m.Name+" redirects", func() bool { return m.LogCount(line) > before })
 	lab.LeaderOf(c.t, c.others(m)...)
 }
 

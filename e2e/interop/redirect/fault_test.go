@@ -14,7 +14,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"quoin.dev/client"
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 	"quoin.dev/quoin/internal/launch"
 )
@@ -53,7 +53,7 @@ func TestOneBadMember(t *testing.T) {
 			must(t, nextRenewal(renewals))
 			l.expectServed(settled)
 			c.heal()
-			testwait.For(t, "the member is ready again", func() bool { return ready(bad) })
+			testkit.WaitFor(t, "the member is ready again", func() bool { return ready(bad) })
 			l.expectExactlyOnce()
 		})
 	}
@@ -144,7 +144,7 @@ func TestGateOff(t *testing.T) {
 	bad := c.follower()
 	cl := connect(t, bad)
 	c.isolate(bad)
-	testwait.For(t, "the member has no leader", func() bool { return metric(t, "etcd_server_has_leader", bad) == 0 })
+	testkit.WaitFor(t, "the member has no leader", func() bool { return metric(t, "etcd_server_has_leader", bad) == 0 })
 	_, err := cl.Put(within(t, 2500*time.Millisecond), "k", "v") // outlasts the time until a verdict
 	timedOut := errors.Is(err, context.DeadlineExceeded) || strings.Contains(outcome(err), "deadline exceeded")
 	if n := redirects(t, bad); !timedOut || n != 0 {
@@ -167,7 +167,7 @@ func TestProbesAgreeOnARepairingMember(t *testing.T) {
 
 	const reason = "repairing disk damage"
 	for _, path := range []string{"/readyz", "/health"} {
-		testwait.For(t, path+" reports the repair", func() bool {
+		testkit.WaitFor(t, path+" reports the repair", func() bool {
 			status, body := fetch(bad, path)
 			return status == http.StatusServiceUnavailable && strings.Contains(body, reason)
 		})

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -83,7 +83,7 @@ func TestRollingRestart(t *testing.T) {
 	for _, m := range c.Members {
 		m.Stop(t)
 		must(t, m.Launch(t.Context()))
-		testwait.For(t, m.Name+" is ready", func() bool { return ready(m) })
+		testkit.WaitFor(t, m.Name+" is ready", func() bool { return ready(m) })
 		l.run(20)
 	}
 	l.expectServed(time.Time{})

@@ -10,7 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 )
 
 // requestTimeout exceeds the time that a member takes to notice a fault, so the writes that it has forwarded are still waiting then.
@@ -90,12 +90,12 @@ func (l *load) watch(ctx context.Context, cl *countingClient) {
 // run waits until n more requests have started.
 func (l *load) run(n int64) {
 	n += l.started.Load()
-	testwait.For(l.c.t, "more requests have started", func() bool { return l.started.Load() >= n })
+	testkit.WaitFor(l.c.t, "more requests have started", func() bool { return l.started.Load() >= n })
 }
 
 func (l *load) awaitWatches(revision int64) {
 	l.c.t.Helper()
-	testwait.For(l.c.t, fmt.Sprint("every watch has revision ", revision), func() bool {
+	testkit.WaitFor(l.c.t, fmt.Sprint("every watch has revision ", revision), func() bool {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		return !slices.ContainsFunc(l.watched, func(w *[]int64) bool { return !slices.Contains(*w, revision) })

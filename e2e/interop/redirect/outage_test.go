@@ -13,7 +13,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -93,7 +93,7 @@ func (o outage) run(t *testing.T) {
 		})
 	}
 	<-healed
-	testwait.For(t, "a put succeeds", func() bool { return errOf(admin.Put(within(t, time.Second), "watched", "after")) == nil })
+	testkit.WaitFor(t, "a put succeeds", func() bool { return errOf(admin.Put(within(t, time.Second), "watched", "after")) == nil })
 }
 
 // maxAttempts returns the number of attempts above which a client spins.
@@ -191,7 +191,7 @@ func TestOthersCompactDuringAnOutage(t *testing.T) {
 			c.inject((*cluster).isolate, bad)
 			bad.AwaitLog(t, "asking clients to reconnect to other members")
 			compact(t, admin)
-			testwait.For(t, "the watch has stayed or returned", func() bool {
+			testkit.WaitFor(t, "the watch has stayed or returned", func() bool {
 				moved := redirects(t, bad) > 0
 				return moved != password && metric(t, "etcd_debugging_mvcc_watcher_total", bad) == 1
 			})

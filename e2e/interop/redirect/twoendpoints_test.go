@@ -15,7 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -72,7 +72,7 @@ func TestTwoEndpointsAndAConditionAtRunTime(t *testing.T) {
 			before := connect(t, good, bad)
 			must(t, useStreams(within(t, 10*time.Second), before, "healthy"))
 			cause(c, bad)
-			testwait.For(t, "the member has noticed", func() bool {
+			testkit.WaitFor(t, "the member has noticed", func() bool {
 				_, metrics := fetch(bad, "/metrics")
 				_, checks := fetch(bad, "/readyz?verbose")
 				return strings.Contains(checks, "repair") || strings.Contains(metrics, `quoin_unready{reason="diverged"} 1`)
@@ -108,7 +108,7 @@ func (c *cluster) rollBackOthers(m *lab.Member) {
 			must(t, change(o.Dir))
 			must(t, o.Launch(t.Context()))
 		}
-		testwait.For(t, "the others are ready", func() bool { return ready(others[0]) && ready(others[1]) })
+		testkit.WaitFor(t, "the others are ready", func() bool { return ready(others[0]) && ready(others[1]) })
 	}
 	write := func(via *lab.Member, count int) {
 		cl := connect(t, via)
@@ -211,7 +211,7 @@ func (c *cluster) delaySnapshot(m *lab.Member) {
 
 func awaitClientPort(t *testing.T, m *lab.Member) {
 	t.Helper()
-	testwait.For(t, m.Name+" serves probes", func() bool {
+	testkit.WaitFor(t, m.Name+" serves probes", func() bool {
 		status, _ := fetch(m, "/livez")
 		return status == http.StatusOK
 	})

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"testing"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 
 	"quoin.dev/quoin/internal/launch"
 	"quoin.dev/quoin/robustness/report"
@@ -201,7 +201,7 @@ func TestNothingIsLeftBehind(t *testing.T) {
 				must(0, l.Process.Signal(test.signal))
 			}
 			if test.signal == syscall.SIGKILL {
-				testwait.For(t, "the cleanup", func() bool { return len(processes(l.temp)) == 0 })
+				testkit.WaitFor(t, "the cleanup", func() bool { return len(processes(l.temp)) == 0 })
 			}
 			l.expect(test.code, test.text)
 			if left := processes(l.temp); len(left) > 0 {

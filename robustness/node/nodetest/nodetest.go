@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/internal/build"
 	"quoin.dev/quoin/robustness/node"
 )
@@ -145,7 +145,7 @@ func (l *lab) start(n node.Node, args ...string) {
 		l.Fatal(err)
 	}
 	started := time.Since(begin)
-	testwait.NoError(l, "the probe answers", func() error {
+	testkit.WaitNoError(l, "the probe answers", func() error {
 		_, err := l.get(n, "/from")
 		return err
 	})

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/robustness/node"
 )
 
@@ -75,7 +75,7 @@ func earlySignal(l *lab, first, _ node.Node) {
 func pause(l *lab, first, _ node.Node) {
 	l.start(first)
 	l.signal(first, syscall.SIGSTOP)
-	testwait.NoError(l, "the process stands", func() error {
+	testkit.WaitNoError(l, "the process stands", func() error {
 		if !node.Stands(first.PID()) {
 			return errors.New("it runs")
 		}

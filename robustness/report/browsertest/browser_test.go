@@ -12,7 +12,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/internal/chromium"
 	"quoin.dev/quoin/robustness/report"
 	"quoin.dev/quoin/robustness/report/internal/sample"
@@ -89,7 +89,7 @@ func showsPictures(b *chromium.Browser, path string) {
 	b.Open("file://" + path)
 	expectSelfContained(b, path)
 	b.Text(`document.querySelector("details.picture summary").click()`)
-	testwait.For(b.T, "the picture is requested", func() bool { return len(b.Requests()) >= 2 })
+	testkit.WaitFor(b.T, "the picture is requested", func() bool { return len(b.Requests()) >= 2 })
 	if want := "linearizable-k3.html"; !strings.HasSuffix(b.Requests()[1], want) {
 		b.T.Errorf("the picture is %s instead of %s", b.Requests()[1], want)
 	}

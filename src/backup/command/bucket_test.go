@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 )
 
 // A bucket serves a site's directory in the S3 protocol. Like one with a retention lock, it never replaces an object.
@@ -179,9 +179,9 @@ func TestUnreadableNewCopyIsNotRepeatedAtOnce(t *testing.T) {
 	s.useBucket().inject(failing(http.MethodGet, http.StatusForbidden, "manifests/"))
 	stop := s.start()
 	for revision := 2; revision < 8; revision++ {
-		testwait.For(s.t, "a copy", func() bool { return len(s.files("full_*")) > 0 })
+		testkit.WaitFor(s.t, "a copy", func() bool { return len(s.files("full_*")) > 0 })
 		s.put(0, "a")
-		testwait.For(s.t, "an increment", func() bool { return len(s.files(fmt.Sprintf("increment_*_%d.json", revision))) > 0 })
+		testkit.WaitFor(s.t, "an increment", func() bool { return len(s.files(fmt.Sprintf("increment_*_%d.json", revision))) > 0 })
 	}
 	stop()
 	if copies := len(s.files("*.db")); copies > 1 {
@@ -304,13 +304,13 @@ func TestReadyOnlyWhileBackupsAreStored(t *testing.T) {
 	stop := s.start("--fail-fast=false", "--metrics-addr", probe.Listener.Addr().String())
 	defer stop()
 	defer b.inject(nil)
-	testwait.For(s.t, "a denied copy", func() bool { return denied.Load() > 0 })
+	testkit.WaitFor(s.t, "a denied copy", func() bool { return denied.Load() > 0 })
 	if got := status(); got != http.StatusServiceUnavailable {
 		t.Fatalf("without a copy: status %d", got)
 	}
 	for _, f := range []fault{nil, deny, nil} {
 		b.inject(f)
 		s.put(0, "a")
-		testwait.For(s.t, "readiness to change", func() bool { return (status() == http.StatusOK) == (f == nil) })
+		testkit.WaitFor(s.t, "readiness to change", func() bool { return (status() == http.StatusOK) == (f == nil) })
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
 )
@@ -63,7 +63,7 @@ func (s *site) expectOnly(existed []string, args ...string) {
 // awaitNewest waits until the newest timeline restores the last of the states. Meanwhile a restore may fail, but not invent a state.
 func (s *site) awaitNewest(existed []string, args ...string) {
 	s.t.Helper()
-	testwait.For(s.t, "the newest state", func() bool {
+	testkit.WaitFor(s.t, "the newest state", func() bool {
 		copies := s.list()
 		got, ok := s.fetched(append(args, "--timeline", copies[len(copies)-1].Timeline)...)
 		if ok && !slices.Contains(existed, got) {
@@ -136,7 +136,7 @@ func TestHistoryThatChangesBehindAProxyIsNotMixed(t *testing.T) {
 			existed := append(s.states(), other.states()...)
 			s.become(other)
 			if c.every == "1h" {
-				testwait.For(s.t, "the watch to deliver", func() bool { return s.delivered.Load() >= 4 || len(s.list()) > 1 })
+				testkit.WaitFor(s.t, "the watch to deliver", func() bool { return s.delivered.Load() >= 4 || len(s.list()) > 1 })
 				stop()
 				s.expectOnly(existed)
 				stop = s.start()
@@ -154,7 +154,7 @@ func TestLastWritesBeforeAWipeAreStored(t *testing.T) {
 	stop := s.run("--every=1h")
 	before := s.txns.Load()
 	s.put(0, "a")
-	testwait.For(s.t, "the write to be confirmed", func() bool { return s.txns.Load() > before })
+	testkit.WaitFor(s.t, "the write to be confirmed", func() bool { return s.txns.Load() > before })
 	want := s.states()[1]
 	s.become(empty)
 	stop()
@@ -201,7 +201,7 @@ func TestRestartAfterACompactionContinuesWithIncrements(t *testing.T) {
 	s.compact(3)
 	s.put(0, "c")
 	stop = s.start()
-	testwait.For(s.t, "a trial restore", func() bool { return len(s.files("verification_*_1_4.json")) > 0 })
+	testkit.WaitFor(s.t, "a trial restore", func() bool { return len(s.files("verification_*_1_4.json")) > 0 })
 	stop()
 	if l := s.list(); len(l) != 1 || l[0].LastRevision != 5 {
 		t.Errorf("got %+v", l)

@@ -14,7 +14,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 )
 
 // TestMain keeps the S3 library away from this machine's credentials and from the metadata service.
@@ -94,7 +94,7 @@ func (s *site) list() (rows []listed) {
 
 func (s *site) await(ok func(listed) bool) {
 	s.t.Helper()
-	testwait.NoError(s.t, "a matching copy", func() error {
+	testkit.WaitNoError(s.t, "a matching copy", func() error {
 		if copies := s.list(); !slices.ContainsFunc(copies, ok) {
 			return fmt.Errorf("found %+v", copies)
 		}

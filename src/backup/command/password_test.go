@@ -7,7 +7,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 )
 
 func (m *fakeMember) Authenticate(_ context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
@@ -34,7 +34,7 @@ func TestPasswordFileIsRereadAfterAFailure(t *testing.T) {
 	must(0, os.WriteFile(file, []byte("new\n"), 0o600))
 	s.crashAt.Store(3) // only a new session gets past this revision
 	s.putEach("b", "c")
-	testwait.For(s.t, "a login with the new password", func() bool { return s.logins.Load() > 1 })
+	testkit.WaitFor(s.t, "a login with the new password", func() bool { return s.logins.Load() > 1 })
 	s.crashAt.Store(0)
 	s.await(reaches(4))
 }

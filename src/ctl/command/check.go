@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"quoin.dev/client"
-	"quoin.dev/ctl/check"
+	"quoin.dev/ctl/internal/operate/check"
 	"quoin.dev/pkg/plain"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"quoin.dev/ctl/check"
+	"quoin.dev/ctl/internal/operate/check"
 	"quoin.dev/ctl/progress"
 	"quoin.dev/pkg/plain"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/client"
-	"quoin.dev/ctl/internal/admin"
+	"quoin.dev/ctl/internal/operate/admin"
 	"quoin.dev/pkg/plain"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"quoin.dev/ctl/internal/admin"
-	"quoin.dev/ctl/internal/bundle"
-	"quoin.dev/ctl/internal/runbook"
+	"quoin.dev/ctl/internal/operate/admin"
+	"quoin.dev/ctl/internal/operate/bundle"
+	"quoin.dev/ctl/internal/term"
 )
 
 func (a *app) debugCommand() *cobra.Command {
@@ -47,7 +47,7 @@ func (a *app) debugBundleCommand() *cobra.Command {
 			case len(args) == 1:
 				o.Path = args[0]
 			}
-			return a.runbook(cmd, f, func(ctx context.Context, cluster *admin.Cluster, runner *runbook.Runner) error {
+			return a.runbook(cmd, f, func(ctx context.Context, cluster *admin.Cluster, runner *term.Runner) error {
 				return bundle.Run(ctx, cluster, runner, o)
 			})
 		},

@@ -12,7 +12,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/client/pages"
-	"quoin.dev/ctl/keydiff"
+	"quoin.dev/ctl/internal/keys"
 )
 
 // The exit codes of diff are those of diff(1).
@@ -93,7 +93,7 @@ func (a *app) diff(cmd *cobra.Command, args []string, values bool) (different bo
 		sides[i] = a.readRevision(c, revision, prefix, values, &compared)
 	}
 	line := a.progress(func(time.Duration) string { return fmt.Sprintf("%d keys read", compared.Load()) })
-	err = keydiff.Find(a.ctx, sides[0], sides[1], func(ch keydiff.Change) error {
+	err = keys.Diff(a.ctx, sides[0], sides[1], func(ch keys.Change) error {
 		different = true
 		return outputError(out.Difference(ch, values))
 	})

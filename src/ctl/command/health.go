@@ -12,7 +12,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
-	"quoin.dev/ctl/internal/probe"
+	"quoin.dev/ctl/internal/observe/probe"
 	"quoin.dev/ctl/printer"
 )
 

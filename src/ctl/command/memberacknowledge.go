@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/client"
-	"quoin.dev/ctl/internal/admin"
-	"quoin.dev/ctl/internal/runbook"
+	"quoin.dev/ctl/internal/operate/admin"
+	"quoin.dev/ctl/internal/term"
 	"quoin.dev/pkg/plain"
 )
 
@@ -27,7 +27,7 @@ func (a *app) memberAcknowledgeCommand() *cobra.Command {
 			if len(args) != 1 {
 				return badArgs("member acknowledge takes the name or ID of one member")
 			}
-			return a.runbook(cmd, runbookFlags{}, func(ctx context.Context, cluster *admin.Cluster, _ *runbook.Runner) error {
+			return a.runbook(cmd, runbookFlags{}, func(ctx context.Context, cluster *admin.Cluster, _ *term.Runner) error {
 				return a.acknowledge(ctx, cluster, args[0])
 			})
 		},

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/client"
-	"quoin.dev/ctl/internal/replace"
+	"quoin.dev/ctl/internal/operate/replace"
 	"quoin.dev/ctl/printer"
 	"quoin.dev/pkg/plain"
 )

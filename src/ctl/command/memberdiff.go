@@ -20,8 +20,8 @@ import (
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
 	"quoin.dev/client/pages"
-	"quoin.dev/ctl/internal/scratch"
-	"quoin.dev/ctl/keydiff"
+	"quoin.dev/ctl/internal/keys"
+	"quoin.dev/ctl/internal/operate/scratch"
 	"quoin.dev/pkg/plain"
 )
 
@@ -76,7 +76,7 @@ func (a *app) memberDiff(cmd *cobra.Command, dir string, f memberDiffFlags) (dif
 	if err != nil {
 		return false, err
 	}
-	d := keydiff.Replica{Revision: first.GetHeader().GetRevision()}
+	d := keys.Replica{Revision: first.GetHeader().GetRevision()}
 	revision, err := a.nearestRevision(c, d.Revision, first.GetHeader().GetClusterId())
 	if err != nil {
 		return false, err
@@ -87,7 +87,7 @@ func (a *app) memberDiff(cmd *cobra.Command, dir string, f memberDiffFlags) (dif
 		}
 		return page, nil
 	}, "", d.Revision)
-	err = d.Compare(a.ctx, files, a.readRevision(c, revision, "", true, new(atomic.Int64)), func(ch keydiff.Change) error {
+	err = d.Compare(a.ctx, files, a.readRevision(c, revision, "", true, new(atomic.Int64)), func(ch keys.Change) error {
 		if !f.values {
 			for _, kv := range []*mvccpb.KeyValue{ch.Old, ch.New} {
 				if kv != nil {
@@ -160,7 +160,7 @@ func (a *app) nearestRevision(c *client.Client, wanted int64, clusterID uint64) 
 }
 
 // summarizeDiff says what a comparison with the cluster at a revision has found, and what it could not tell.
-func summarizeDiff(w io.Writer, d keydiff.Replica, revision int64) {
+func summarizeDiff(w io.Writer, d keys.Replica, revision int64) {
 	plain.Fprintf(w, "Keys that differ: %d. The files are at revision %d, and the cluster was read at revision %d.\n", d.Different, d.Revision, revision)
 	if revision > d.Revision {
 		plain.Fprintf(w, "The cluster has compacted revision %d. Keys that it has written since cannot be compared: %d. "+

@@ -7,7 +7,7 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
-	"quoin.dev/ctl/internal/admin"
+	"quoin.dev/ctl/internal/operate/admin"
 )
 
 // memberRef is an argument that is a member's ID or name.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"quoin.dev/ctl/internal/admin"
-	"quoin.dev/ctl/internal/replace"
-	"quoin.dev/ctl/internal/runbook"
+	"quoin.dev/ctl/internal/operate/admin"
+	"quoin.dev/ctl/internal/operate/replace"
+	"quoin.dev/ctl/internal/term"
 )
 
 func (a *app) memberReplaceCommand() *cobra.Command {
@@ -53,7 +53,7 @@ func (a *app) memberReplaceCommand() *cobra.Command {
 				return exit(badArguments, fmt.Errorf("--client-urls: %w", err))
 			}
 			o.Member, o.JournalDir = strings.TrimSpace(args[0]), a.stateDir()
-			return a.runbook(cmd, f, func(ctx context.Context, cluster *admin.Cluster, runner *runbook.Runner) error {
+			return a.runbook(cmd, f, func(ctx context.Context, cluster *admin.Cluster, runner *term.Runner) error {
 				return replace.Run(ctx, cluster, runner, o)
 			})
 		},

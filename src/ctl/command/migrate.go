@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"quoin.dev/ctl/internal/admin"
-	"quoin.dev/ctl/internal/migrate"
-	"quoin.dev/ctl/internal/runbook"
-	"quoin.dev/ctl/internal/scratch"
+	"quoin.dev/ctl/internal/operate/admin"
+	"quoin.dev/ctl/internal/operate/migrate"
+	"quoin.dev/ctl/internal/operate/scratch"
+	"quoin.dev/ctl/internal/term"
 )
 
 // minRehearsalTimeout allows for a page of large values or a long list of leases from a busy member.
@@ -50,7 +50,7 @@ func (a *app) migrateRehearseCommand() *cobra.Command {
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			defer a.surviveTerminal()()
-			return runbookWithResult(a, cmd, runbookFlags{}, func(ctx context.Context, c *admin.Cluster, r *runbook.Runner) (*migrate.Rehearsal, error) {
+			return runbookWithResult(a, cmd, runbookFlags{}, func(ctx context.Context, c *admin.Cluster, r *term.Runner) (*migrate.Rehearsal, error) {
 				self, err := os.Executable()
 				if err == nil {
 					o.Programs, err = scratch.Find(ctx, filepath.Dir(self))
@@ -104,7 +104,7 @@ func (a *app) migrateFinalizeCommand() *cobra.Command {
 		Example: examples(a.Name, "migrate finalize --dry-run", "migrate finalize", "migrate finalize --yes --write-out=json"),
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return runbookWithResult(a, cmd, f, func(ctx context.Context, cluster *admin.Cluster, r *runbook.Runner) (*migrate.Finalization, error) {
+			return runbookWithResult(a, cmd, f, func(ctx context.Context, cluster *admin.Cluster, r *term.Runner) (*migrate.Finalization, error) {
 				return migrate.Finalize(ctx, cluster, r)
 			})
 		},

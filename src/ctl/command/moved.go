@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"quoin.dev/ctl/internal/scratch"
+	"quoin.dev/ctl/internal/operate/scratch"
 )
 
 // runMoved passes `etcdctl snapshot status` and `restore` to quoinutl. etcd 3.6 removed them, but the backup jobs and playbooks of

@@ -5,9 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"quoin.dev/ctl/internal/admin"
-	"quoin.dev/ctl/internal/reclaim"
-	"quoin.dev/ctl/internal/runbook"
+	"quoin.dev/ctl/internal/operate/admin"
+	"quoin.dev/ctl/internal/operate/reclaim"
+	"quoin.dev/ctl/internal/term"
 )
 
 func (a *app) reclaimCommand() *cobra.Command {
@@ -30,7 +30,7 @@ func (a *app) reclaimCommand() *cobra.Command {
 			if keep < 0 {
 				return badArgs("--keep-revisions must not be negative")
 			}
-			return a.runbook(cmd, f, func(ctx context.Context, cluster *admin.Cluster, runner *runbook.Runner) error {
+			return a.runbook(cmd, f, func(ctx context.Context, cluster *admin.Cluster, runner *term.Runner) error {
 				return reclaim.Run(ctx, cluster, runner, keep)
 			})
 		},

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"quoin.dev/ctl/internal/admin"
-	"quoin.dev/ctl/internal/runbook"
+	"quoin.dev/ctl/internal/operate/admin"
+	"quoin.dev/ctl/internal/term"
 	"quoin.dev/ctl/printer"
 	"quoin.dev/pkg/plain"
 )
@@ -28,7 +28,7 @@ func (f *runbookFlags) register(cmd *cobra.Command) {
 }
 
 // runbook connects run to the cluster and the operator.
-func (a *app) runbook(cmd *cobra.Command, f runbookFlags, run func(context.Context, *admin.Cluster, *runbook.Runner) error) error {
+func (a *app) runbook(cmd *cobra.Command, f runbookFlags, run func(context.Context, *admin.Cluster, *term.Runner) error) error {
 	if _, err := a.setup(cmd, false); err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func (a *app) runbook(cmd *cobra.Command, f runbookFlags, run func(context.Conte
 // runbookWithResult is like runbook, but also supports JSON and YAML. Then stdout has only the result, if there is one, and the
 // text goes to stderr.
 func runbookWithResult[T any](a *app, cmd *cobra.Command, f runbookFlags,
-	run func(context.Context, *admin.Cluster, *runbook.Runner) (*T, error),
+	run func(context.Context, *admin.Cluster, *term.Runner) (*T, error),
 ) error {
 	if _, err := a.setup(cmd, false); err != nil {
 		return err
@@ -52,7 +52,7 @@ func runbookWithResult[T any](a *app, cmd *cobra.Command, f runbookFlags,
 	} else if err := a.requireSimple(cmd); err != nil {
 		return err
 	}
-	return a.withRunner(cmd, f, text, func(ctx context.Context, cluster *admin.Cluster, runner *runbook.Runner) error {
+	return a.withRunner(cmd, f, text, func(ctx context.Context, cluster *admin.Cluster, runner *term.Runner) error {
 		result, err := run(ctx, cluster, runner)
 		if structured && result != nil {
 			return errors.Join(err, a.writeDocument(result))
@@ -69,7 +69,7 @@ func (a *app) requireSimple(cmd *cobra.Command) error {
 	return nil
 }
 
-func (a *app) withRunner(cmd *cobra.Command, f runbookFlags, out io.Writer, run func(context.Context, *admin.Cluster, *runbook.Runner) error) error {
+func (a *app) withRunner(cmd *cobra.Command, f runbookFlags, out io.Writer, run func(context.Context, *admin.Cluster, *term.Runner) error) error {
 	cfg, err := a.clientConfig()
 	if err != nil {
 		return err
@@ -82,7 +82,7 @@ func (a *app) withRunner(cmd *cobra.Command, f runbookFlags, out io.Writer, run 
 	cfg.Context = ctx
 	cluster := admin.New(cfg, a.flags.commandTimeout)
 	defer cluster.Close()
-	runner := &runbook.Runner{Out: out, Err: a.Stderr, Program: a.shell(cmd, cfg).Line(nil), DryRun: f.dryRun}
+	runner := &term.Runner{Out: out, Err: a.Stderr, Program: a.shell(cmd, cfg).Line(nil), DryRun: f.dryRun}
 	if !f.yes && isTerminal(a.Stdin) {
 		runner.Confirm = a.confirm
 	}

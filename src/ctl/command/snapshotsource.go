@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"quoin.dev/client"
-	"quoin.dev/ctl/internal/admin"
+	"quoin.dev/ctl/internal/operate/admin"
 )
 
 // snapshotSource chooses among several endpoints: the voting member with a leader that has applied the most.

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/client"
-	"quoin.dev/ctl/diagnosis"
-	"quoin.dev/ctl/internal/probe"
+	"quoin.dev/ctl/internal/observe/diagnosis"
+	"quoin.dev/ctl/internal/observe/probe"
 	"quoin.dev/pkg/human"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/client"
-	"quoin.dev/ctl/internal/admin"
+	"quoin.dev/ctl/internal/operate/admin"
 	"quoin.dev/ctl/printer"
 	"quoin.dev/ctl/progress"
 	"quoin.dev/pkg/plain"

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"quoin.dev/ctl/internal/monitor"
-	"quoin.dev/ctl/internal/top"
+	"quoin.dev/ctl/internal/observe/monitor"
+	"quoin.dev/ctl/internal/observe/top"
 	"quoin.dev/ctl/printer"
 )
 

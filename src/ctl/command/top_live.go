@@ -11,8 +11,8 @@ import (
 	"golang.org/x/term"
 
 	"quoin.dev/client"
-	"quoin.dev/ctl/internal/monitor"
-	"quoin.dev/ctl/internal/top"
+	"quoin.dev/ctl/internal/observe/monitor"
+	"quoin.dev/ctl/internal/observe/top"
 )
 
 // resizeInterval is how often the live view checks the size of the terminal. Not every system has a signal for it.

@@ -8,14 +8,14 @@ import (
 	"unicode/utf8"
 
 	"quoin.dev/api/mvccpb"
-	"quoin.dev/ctl/keydiff"
+	"quoin.dev/ctl/internal/keys"
 	"quoin.dev/pkg/plain"
 )
 
-func (u unsupported) Difference(keydiff.Change, bool) error { return u.refuse() }
+func (u unsupported) Difference(keys.Change, bool) error { return u.refuse() }
 
 // Difference writes a line with +, - or ~ and the key. If values is set, the old and new values follow.
-func (s *simple) Difference(c keydiff.Change, values bool) error {
+func (s *simple) Difference(c keys.Change, values bool) error {
 	sign := "~ "
 	switch {
 	case c.Old == nil:
@@ -86,7 +86,7 @@ func isText(b []byte) bool {
 }
 
 // Difference uses the same field names as a KeyValue in a response. Values appear only if the caller fetched them.
-func (j *jsonFormat) Difference(c keydiff.Change, _ bool) error {
+func (j *jsonFormat) Difference(c keys.Change, _ bool) error {
 	kind := "changed"
 	switch {
 	case c.Old == nil:

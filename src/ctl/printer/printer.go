@@ -11,8 +11,8 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
-	"quoin.dev/ctl/diagnosis"
-	"quoin.dev/ctl/keydiff"
+	keydiff "quoin.dev/ctl/internal/keys"
+	"quoin.dev/ctl/internal/observe/diagnosis"
 	"quoin.dev/ctl/keytree"
 )
 

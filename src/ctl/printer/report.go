@@ -7,7 +7,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"quoin.dev/ctl/diagnosis"
+	"quoin.dev/ctl/internal/observe/diagnosis"
 	"quoin.dev/pkg/human"
 	"quoin.dev/pkg/plain"
 )

@@ -10,15 +10,15 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/pkg/tlsfiles"
-	"quoin.dev/proxy/gateway"
-	"quoin.dev/server/overload"
+	"quoin.dev/proxy/internal/tcp"
+	"quoin.dev/server/rpc/overload"
 )
 
 // gatewayFlags are those of etcd's gateway, with its names and defaults.
 type gatewayFlags struct {
 	listen            string
 	endpoints         []string
-	discovery         gateway.Discovery
+	discovery         tcp.Discovery
 	trustedCA         string
 	retryDelay        time.Duration
 	endpointsAreGiven bool
@@ -68,7 +68,7 @@ func (a *app) runGateway(f gatewayFlags, log *zap.Logger) error {
 		}
 	}
 	overload.OwnProcess()
-	o.MaxConnections = int(min(overload.LimitBytes()/gateway.ConnectionBytes, math.MaxInt32))
+	o.MaxConnections = int(min(overload.LimitBytes()/tcp.ConnectionBytes, math.MaxInt32))
 	ctx, stop := a.untilSignal()
 	defer stop()
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", f.listen)
@@ -76,7 +76,7 @@ func (a *app) runGateway(f gatewayFlags, log *zap.Logger) error {
 		return fmt.Errorf("--listen-addr: %w", err)
 	}
 	defer l.Close()
-	g, err := gateway.New(ctx, l.(*net.TCPListener), o)
+	g, err := tcp.New(ctx, l.(*net.TCPListener), o)
 	if ctx.Err() != nil {
 		return nil // stopped during startup
 	}
@@ -89,8 +89,8 @@ func (a *app) runGateway(f gatewayFlags, log *zap.Logger) error {
 }
 
 // options checks the flags. It only warns about mistakes with which etcd's gateway works.
-func (f gatewayFlags) options(log *zap.Logger) (o gateway.Options, err error) {
-	o = gateway.Options{RetryDelay: max(f.retryDelay, 0), Logger: log}
+func (f gatewayFlags) options(log *zap.Logger) (o tcp.Options, err error) {
+	o = tcp.Options{RetryDelay: max(f.retryDelay, 0), Logger: log}
 	if f.retryDelay < 0 {
 		log.Warn("ignoring a negative --retry-delay")
 	}
@@ -102,7 +102,7 @@ func (f gatewayFlags) options(log *zap.Logger) (o gateway.Options, err error) {
 	}
 	var invalid []error
 	for _, e := range f.endpoints {
-		if err := gateway.CheckEndpoint(e); err != nil {
+		if err := tcp.CheckEndpoint(e); err != nil {
 			invalid = append(invalid, err)
 		} else {
 			o.Endpoints = append(o.Endpoints, e)

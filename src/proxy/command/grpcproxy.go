@@ -9,8 +9,8 @@ import (
 
 	"quoin.dev/pkg/gctune"
 
-	"quoin.dev/proxy/grpcproxy"
-	"quoin.dev/server/overload"
+	"quoin.dev/proxy/internal/grpcproxy"
+	"quoin.dev/server/rpc/overload"
 )
 
 // stopTimeout is how long in-flight calls may continue after the first signal.

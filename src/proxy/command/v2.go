@@ -13,8 +13,8 @@ import (
 	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/tlsutil"
 	"quoin.dev/pkg/transport"
-	v2 "quoin.dev/proxy/v2"
-	"quoin.dev/server/overload"
+	v2 "quoin.dev/proxy/internal/v2"
+	"quoin.dev/server/rpc/overload"
 	"quoin.dev/storage/v2layout"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/pkg/input"
-	"quoin.dev/proxy/v2/store"
+	"quoin.dev/proxy/internal/v2/store"
 	"quoin.dev/storage/v2layout"
 )
 

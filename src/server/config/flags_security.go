@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"quoin.dev/server/audit"
-	"quoin.dev/server/auth/token"
+	"quoin.dev/server/token"
 )
 
 func registerSecurity(r *registrar, c *Config) {

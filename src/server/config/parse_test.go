@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"quoin.dev/server/peer"
+	"quoin.dev/server/internal/consensus/peer"
 )
 
 func envOf(kv map[string]string) func(string) (string, bool) {

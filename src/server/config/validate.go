@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"quoin.dev/server/auth/token"
+	"quoin.dev/server/token"
 )
 
 // minMemoryBudgetBytes is the least with which a member works.

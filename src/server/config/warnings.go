@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"quoin.dev/server/auth/token"
+	"quoin.dev/server/token"
 )
 
 // warnOddSettings collects warnings about settings that are valid but may surprise the operator.

@@ -15,8 +15,8 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/pkg/clusterurl"
 
-	"quoin.dev/server/internal/base/sleep"
-	"quoin.dev/server/membership"
+	"quoin.dev/pkg/sleep"
+	"quoin.dev/storage/state/membership"
 )
 
 // Errors from discovery through a registry. They are returned wrapped, with advice for the operator.

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"slices"
 
-	"quoin.dev/server/webguard"
+	"quoin.dev/server/port/webguard"
 )
 
 // guardClientPort applies --cors and --host-whitelist. Without --cors it refuses foreign web pages. Other clients then get the same

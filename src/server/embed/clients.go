@@ -15,11 +15,11 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
-	"quoin.dev/server/gateway"
 	"quoin.dev/server/metrics"
-	"quoin.dev/server/oneport"
-	"quoin.dev/server/overload"
+	"quoin.dev/server/port/jsonapi"
+	"quoin.dev/server/port/oneport"
 	"quoin.dev/server/rpc"
+	"quoin.dev/server/rpc/overload"
 )
 
 // jsonSizeFactor is how many times larger a JSON message may be than a gRPC one. JSON uses base64 and includes field names.
@@ -42,7 +42,7 @@ func (l *clientListeners) close() {
 type web struct {
 	ports   []*oneport.Port
 	servers []*http.Server
-	gateway *gateway.Gateway // nil if disabled
+	gateway *jsonapi.Gateway // nil if disabled
 	metrics http.Handler
 
 	finiteRequests atomic.Int64 // in progress in the servers
@@ -75,7 +75,7 @@ func (s *Server) openClients() (err error) {
 		Repairs: s.repairs, Additional: s.userMetrics,
 	})
 	if s.cfg.HTTP.EnableGateway {
-		s.web.gateway, err = gateway.New(s.grpc, gateway.Options{
+		s.web.gateway, err = jsonapi.New(s.grpc, jsonapi.Options{
 			MaxMessageBytes: jsonSizeFactor * (s.Member.MaxRequestBytes() + rpc.OverheadBytes),
 			UnadmittedBytes: s.Member.Budget().Stats().LimitBytes / 16,
 			AuthEnabled:     func() bool { return s.Member.Auth().Enabled() },

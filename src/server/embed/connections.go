@@ -12,7 +12,7 @@ import (
 	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/internal/limits/connlimit"
 	"quoin.dev/server/internal/limits/memlimit"
-	"quoin.dev/server/overload"
+	"quoin.dev/server/rpc/overload"
 )
 
 // A member whose memory is full still accepts one client and one peer connection for each bytesPerAssured of its budget.

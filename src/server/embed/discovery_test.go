@@ -21,7 +21,7 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/discovery"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 // registry is a cluster of one at which others report, and a client of it.

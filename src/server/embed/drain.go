@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"quoin.dev/server/internal/request/endless"
-	"quoin.dev/server/overload"
+	"quoin.dev/server/rpc/overload"
 )
 
 // drainPoll is how often a shutdown looks for calls in progress.

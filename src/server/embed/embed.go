@@ -19,13 +19,13 @@ import (
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/audit"
-	"quoin.dev/server/certs"
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/cluster/autocluster"
+	"quoin.dev/server/internal/consensus/peer"
 	"quoin.dev/server/internal/limits/memlimit"
 	"quoin.dev/server/member"
 	"quoin.dev/server/metrics"
-	"quoin.dev/server/peer"
+	"quoin.dev/server/port/certs"
 	"quoin.dev/server/rpc"
 	"quoin.dev/server/tracing"
 )

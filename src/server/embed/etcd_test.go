@@ -19,9 +19,9 @@ import (
 	"quoin.dev/pkg/tlsfiles/certtest"
 	"quoin.dev/pkg/transport"
 
-	"quoin.dev/server/certs"
-	"quoin.dev/server/internal/cluster/peerhttp"
+	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/server/member"
+	"quoin.dev/server/port/certs"
 )
 
 func etcdConfig(t *testing.T) *Config {

@@ -8,9 +8,9 @@ import (
 
 	"quoin.dev/pkg/scrape"
 	"quoin.dev/server/config"
-	"quoin.dev/server/gateway"
-	"quoin.dev/server/probe"
-	"quoin.dev/server/webguard"
+	"quoin.dev/server/port/jsonapi"
+	"quoin.dev/server/port/probe"
+	"quoin.dev/server/port/webguard"
 )
 
 // clientHandler answers HTTP on the client port: everything that is not gRPC.
@@ -20,9 +20,9 @@ func (s *Server) clientHandler() (http.Handler, error) {
 	mux.Handle("/debug/vars", scrape.InTurn(http.HandlerFunc(s.serveVars)))
 	if s.web.gateway != nil {
 		api := s.redirectHTTP(s.web.gateway, s.Member.ServesKeys)
-		mux.Handle(gateway.Path, api)
-		mux.Handle(gateway.BetaPath, api)
-		mux.HandleFunc(strings.TrimSuffix(gateway.BetaPath, "/"), http.NotFound) // instead of a redirect
+		mux.Handle(jsonapi.Path, api)
+		mux.Handle(jsonapi.BetaPath, api)
+		mux.HandleFunc(strings.TrimSuffix(jsonapi.BetaPath, "/"), http.NotFound) // instead of a redirect
 	}
 	debug := s.cfg.Logging.Level == "debug"
 	if s.cfg.HTTP.EnablePprof || debug {
@@ -40,7 +40,7 @@ func (s *Server) redirectHTTP(api http.Handler, refusal func() error) http.Handl
 	if !s.cfg.Features.Enabled(config.FeatureRedirectClients) {
 		return api
 	}
-	return gateway.RedirectPatroni(api, refusal, s.calls.CountRedirect)
+	return jsonapi.RedirectPatroni(api, refusal, s.calls.CountRedirect)
 }
 
 // metricsHandler serves metrics and health checks, on the client ports and the dedicated metrics ports.

@@ -22,7 +22,7 @@ import (
 	"quoin.dev/api/version"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 // capture is a request to a member of etcd 3.7.3 and its answer, in testdata/http37.json. They were sent one after the other to a

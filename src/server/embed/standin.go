@@ -27,10 +27,10 @@ import (
 	"quoin.dev/server/internal/safety/repair"
 	"quoin.dev/server/member"
 	"quoin.dev/server/metrics"
-	"quoin.dev/server/oneport"
-	"quoin.dev/server/overload"
-	"quoin.dev/server/probe"
+	"quoin.dev/server/port/oneport"
+	"quoin.dev/server/port/probe"
 	"quoin.dev/server/rpc"
+	"quoin.dev/server/rpc/overload"
 )
 
 // standInPoll is how soon the ports respond after a start has found damage, or has begun to wait.

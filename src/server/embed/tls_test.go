@@ -22,7 +22,7 @@ import (
 	"quoin.dev/pkg/tlsfiles/certtest"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/overload"
+	"quoin.dev/server/rpc/overload"
 )
 
 // secured are settings whose ports want certificates of the authority.

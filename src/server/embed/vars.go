@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"os"
 
-	"quoin.dev/server/overload"
-	"quoin.dev/server/webguard"
+	"quoin.dev/server/port/webguard"
+	"quoin.dev/server/rpc/overload"
 )
 
 // serveVars serves GET /debug/vars: the process's expvars plus this member's state. That state is not an expvar, since a process

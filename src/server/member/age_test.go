@@ -14,7 +14,7 @@ import (
 	"quoin.dev/pkg/clusterurl"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/peer"
+	"quoin.dev/server/internal/consensus/peer"
 )
 
 func TestMetricsOfAPeerEndWithItsMembership(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/storage/schema"
+	"quoin.dev/storage/state/apply"
 )
 
 // alarm proposes an alarm request.

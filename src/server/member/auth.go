@@ -5,8 +5,8 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/auth"
 	"quoin.dev/server/internal/request/access"
+	"quoin.dev/storage/state/auth"
 )
 
 // Credentials are what a client sent with a request: a Token, or else the CommonName of its certificate.

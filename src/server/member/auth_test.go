@@ -19,9 +19,9 @@ import (
 	"quoin.dev/api/authpb"
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/auth"
 	"quoin.dev/server/config"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/state/auth"
 )
 
 // login authenticates a user, and returns the identity and the token.

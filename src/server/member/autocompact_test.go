@@ -6,7 +6,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/server/apply"
+	"quoin.dev/storage/state/apply"
 )
 
 func TestOldRevisionsAreCompacted(t *testing.T) {

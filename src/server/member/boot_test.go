@@ -14,11 +14,11 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/config"
-	"quoin.dev/server/membership"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/snap"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
 )
 

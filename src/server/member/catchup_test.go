@@ -12,7 +12,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/peer"
+	"quoin.dev/server/internal/consensus/peer"
 )
 
 // withAbsentMember returns a cluster with a database of 1 MB, whose last member has missed 30 puts of a size.

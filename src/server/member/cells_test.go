@@ -18,7 +18,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/internal/safety/health"
+	"quoin.dev/server/internal/base/health"
 )
 
 // reaction is enough for a member to act on a condition: a tick of the monitor, one of raft, and some round trips.

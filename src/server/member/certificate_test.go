@@ -9,9 +9,9 @@ import (
 	"quoin.dev/api/authpb"
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/auth"
 	"quoin.dev/server/internal/request/proposal"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/auth"
 )
 
 // whileChanging proposes r for a user so that it is authorized before an auth change is applied, and applied after it.

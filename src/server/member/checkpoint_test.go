@@ -8,7 +8,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/lease"
+	"quoin.dev/storage/state/lease"
 )
 
 func (m *Member) storedLeases() []lease.Lease {

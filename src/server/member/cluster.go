@@ -8,8 +8,8 @@ import (
 
 	"quoin.dev/api/version"
 
-	"quoin.dev/server/internal/cluster/peerhttp"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/storage/state/membership"
 )
 
 // ID identifies this member.

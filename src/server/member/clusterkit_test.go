@@ -14,7 +14,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/peer/memnet"
+	"quoin.dev/server/nettest"
 )
 
 // latency is the one-way delay between members. Without it, a stream of requests would stop the simulated clock.
@@ -24,14 +24,14 @@ const latency = time.Millisecond
 var networks sync.Map
 
 // networkOf returns the network that all members of a test share. A member's host is named after its peer address.
-func networkOf(t testing.TB) *memnet.Network {
-	fresh := memnet.New()
+func networkOf(t testing.TB) *nettest.Network {
+	fresh := nettest.NewNetwork()
 	fresh.Delay(latency)
 	network, loaded := networks.LoadOrStore(t, fresh)
 	if !loaded {
 		t.Cleanup(func() { networks.Delete(t) })
 	}
-	return network.(*memnet.Network)
+	return network.(*nettest.Network)
 }
 
 // port is a peer port on the test's network. It responds with 503 while it has no handler.
@@ -83,7 +83,7 @@ func (p *port) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // trio is a cluster of three members on the test's network.
 type trio struct {
-	network *memnet.Network
+	network *nettest.Network
 	cfgs    [3]*config.Config
 	members [3]*Member
 	ports   [3]*port

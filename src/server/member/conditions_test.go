@@ -8,9 +8,9 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/base/health"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/membership"
 )
 
 func TestWhatEachConditionAllows(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/damage"
 
-	"quoin.dev/server/internal/safety/health"
+	"quoin.dev/server/internal/base/health"
 )
 
 // awaitCompared holds a request back until it is known whether the member serves keys. Errors: those of a request that times out, and

@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/server/internal/safety/standing"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 // settleContest compares a member that an earlier release has left as contested with each voter. A majority proves nothing, because it

@@ -9,8 +9,8 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/config"
+	"quoin.dev/storage/state/apply"
 )
 
 // diverge writes a key on all members, bypassing the log, with another value on one of them. No checksum of a page reveals that.

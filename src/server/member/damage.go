@@ -10,8 +10,8 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/human"
 
-	"quoin.dev/server/internal/safety/aside"
-	"quoin.dev/server/internal/safety/health"
+	"quoin.dev/server/internal/base/health"
+	"quoin.dev/server/internal/data/aside"
 	"quoin.dev/server/internal/safety/repair"
 )
 

@@ -16,9 +16,9 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/internal/disk/store"
+	"quoin.dev/server/internal/data/store"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/state/apply"
 )
 
 // fragment writes many revisions of some keys, compacts them, and returns the hash.

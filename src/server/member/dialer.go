@@ -4,7 +4,7 @@ import (
 	"context"
 	"net"
 
-	"quoin.dev/server/peer"
+	"quoin.dev/server/internal/consensus/peer"
 )
 
 // lifetimeDialer cancels its dials when the member stops. net/http continues a dial after its request is canceled.

@@ -11,8 +11,8 @@ import (
 	"quoin.dev/pkg/human"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/base/health"
+	"quoin.dev/storage/state/membership"
 )
 
 // sendUndisputed sends a raft snapshot unless another voter disputes this member's keys. The copy would replace the data that can settle

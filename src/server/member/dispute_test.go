@@ -12,7 +12,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/disk/datadir"
+	"quoin.dev/server/internal/data/datadir"
 )
 
 // laggingTrio returns a cluster in which member 0 has diverged, and member 2 is down and behind the others' logs in memory.

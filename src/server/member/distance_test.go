@@ -11,11 +11,11 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/auth"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/base/sleep"
-	"quoin.dev/server/lease"
-	"quoin.dev/server/peer"
+	"quoin.dev/server/internal/consensus/peer"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/lease"
 )
 
 func renewThrough(t *testing.T, m *Member) {

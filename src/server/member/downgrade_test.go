@@ -14,9 +14,9 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/membershippb"
 
-	"quoin.dev/server/membership"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
+	"quoin.dev/storage/state/membership"
 )
 
 // awaitVersion waits until the cluster version and the storage version are want.

@@ -3,16 +3,16 @@ package member
 import (
 	"errors"
 
-	"quoin.dev/server/corrupt"
-	"quoin.dev/server/internal/base/errs"
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/cluster/clusterversion"
-	"quoin.dev/server/internal/cluster/leadership"
 	"quoin.dev/server/internal/cluster/reconfig"
-	"quoin.dev/server/internal/disk/snapshotter"
+	"quoin.dev/server/internal/consensus/leadership"
+	"quoin.dev/server/internal/data/snapshotter"
 	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/server/internal/safety/clustercheck"
+	"quoin.dev/server/internal/safety/compare"
 	"quoin.dev/server/internal/safety/fence"
-	"quoin.dev/server/internal/safety/health"
 	"quoin.dev/storage/backend"
 )
 
@@ -45,7 +45,7 @@ var (
 	// ErrDiverged means that this member has data that its peers lack or contradict. An operator has to choose between them.
 	ErrDiverged = fence.ErrDiverged
 	// ErrUnconfirmed means that a peer has other data, and too few members respond to tell which is right. It clears when they do.
-	ErrUnconfirmed = corrupt.ErrUnconfirmed
+	ErrUnconfirmed = compare.ErrUnconfirmed
 )
 
 // ErrStartOver is a fatal error after which the caller should stop the member and start it again.

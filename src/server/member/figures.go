@@ -6,14 +6,14 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/internal/base/stats"
-	"quoin.dev/server/internal/disk/space"
-	"quoin.dev/server/membership"
-	"quoin.dev/server/peer"
-	"quoin.dev/server/raftnode"
-	"quoin.dev/server/watch"
+	"quoin.dev/server/internal/consensus/peer"
+	"quoin.dev/server/internal/consensus/raftnode"
+	"quoin.dev/server/internal/data/space"
+	"quoin.dev/server/internal/data/watch"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/membership"
 )
 
 // Metric labels of the requests that do not go through the log.

@@ -9,7 +9,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/server/internal/disk/store"
+	"quoin.dev/server/internal/data/store"
 )
 
 // etcd's manual offers a copy of the database file as a backup.

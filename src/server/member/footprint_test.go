@@ -10,8 +10,8 @@ import (
 	"quoin.dev/api/authpb"
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/auth"
 	"quoin.dev/server/internal/limits/memlimit"
+	"quoin.dev/storage/state/auth"
 )
 
 const longKeyBytes = 1 << 20

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"quoin.dev/server/internal/cluster/peerhttp"
+	"quoin.dev/server/internal/consensus/peerhttp"
 )
 
 // electionsBeforeForce is for how many election timeouts a peer must not respond before --force-new-cluster applies again. That

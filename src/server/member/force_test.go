@@ -16,9 +16,9 @@ import (
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/membership"
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/schema"
+	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
 )
 

@@ -13,7 +13,7 @@ import (
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
 )
 

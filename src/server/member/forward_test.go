@@ -11,8 +11,8 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/auth"
-	"quoin.dev/server/lease"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/lease"
 )
 
 // withhold makes a member accept the peer requests below a path and never respond, as a frozen process does. If served is set, it

@@ -6,10 +6,10 @@ import (
 
 	"quoin.dev/pkg/damage"
 
-	"quoin.dev/server/apply"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/request/redirect"
-	"quoin.dev/server/internal/safety/health"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/state/apply"
 )
 
 // Health returns why clients should use another member, and a channel that is closed when that changes. A stopped member reports

@@ -12,12 +12,12 @@ import (
 	"quoin.dev/api/authpb"
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/membershippb"
-	"quoin.dev/server/auth"
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/legacy"
-	"quoin.dev/server/membership"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/legacy"
+	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
 )
 

@@ -12,7 +12,7 @@ import (
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/disk/datadir"
+	"quoin.dev/server/internal/data/datadir"
 	"quoin.dev/storage/wal"
 )
 

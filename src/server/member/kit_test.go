@@ -19,10 +19,10 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/config"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/state/apply"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/mvccpb"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/state/apply"
 )
 
 // putAsync starts a put. The channel receives its result.

@@ -6,10 +6,10 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/auth"
 	"quoin.dev/server/internal/request/leasekeeper"
 	"quoin.dev/server/internal/request/proposal"
-	"quoin.dev/server/lease"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/lease"
 )
 
 // Renewal is the result of renewing one lease: its TTL in seconds, or Err. lease.ErrNotFound means revoked or expired.

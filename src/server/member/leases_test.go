@@ -13,9 +13,9 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/auth"
 	"quoin.dev/server/config"
-	"quoin.dev/server/lease"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/lease"
 )
 
 // grant creates a lease, and attaches a key to it.

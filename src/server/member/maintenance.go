@@ -6,7 +6,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/internal/disk/snapshotter"
+	"quoin.dev/server/internal/data/snapshotter"
 	"quoin.dev/storage/mvcc"
 )
 

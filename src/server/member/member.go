@@ -17,25 +17,28 @@ import (
 	"quoin.dev/pkg/meter"
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/auth"
 	"quoin.dev/server/config"
-	"quoin.dev/server/corrupt"
+	"quoin.dev/server/internal/base"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/base/stats"
-	"quoin.dev/server/internal/base/stopper"
 	"quoin.dev/server/internal/cluster/clusterversion"
 	"quoin.dev/server/internal/cluster/join"
-	"quoin.dev/server/internal/cluster/leadership"
-	"quoin.dev/server/internal/cluster/peerhttp"
 	"quoin.dev/server/internal/cluster/readiness"
 	"quoin.dev/server/internal/cluster/reconfig"
 	"quoin.dev/server/internal/cluster/topology"
+	"quoin.dev/server/internal/consensus/leadership"
+	"quoin.dev/server/internal/consensus/peer"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/server/internal/consensus/raftnode"
+	"quoin.dev/server/internal/consensus/readindex"
+	"quoin.dev/server/internal/data/aside"
+	"quoin.dev/server/internal/data/datadir"
+	"quoin.dev/server/internal/data/snapshotter"
+	"quoin.dev/server/internal/data/space"
+	"quoin.dev/server/internal/data/store"
+	"quoin.dev/server/internal/data/volume"
 	"quoin.dev/server/internal/disk/catchup"
-	"quoin.dev/server/internal/disk/datadir"
 	"quoin.dev/server/internal/disk/quota"
-	"quoin.dev/server/internal/disk/reserve"
-	"quoin.dev/server/internal/disk/snapshotter"
-	"quoin.dev/server/internal/disk/space"
-	"quoin.dev/server/internal/disk/store"
 	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/internal/limits/memlimit"
 	"quoin.dev/server/internal/request/access"
@@ -44,18 +47,15 @@ import (
 	"quoin.dev/server/internal/request/leasekeeper"
 	"quoin.dev/server/internal/request/mixed"
 	"quoin.dev/server/internal/request/proposal"
-	"quoin.dev/server/internal/request/readindex"
 	"quoin.dev/server/internal/request/redirect"
-	"quoin.dev/server/internal/safety/addrcheck"
-	"quoin.dev/server/internal/safety/aside"
 	"quoin.dev/server/internal/safety/clustercheck"
+	"quoin.dev/server/internal/safety/compare"
 	"quoin.dev/server/internal/safety/fence"
-	"quoin.dev/server/internal/safety/health"
+	"quoin.dev/server/internal/safety/miswired"
 	"quoin.dev/server/internal/safety/repair"
 	"quoin.dev/server/internal/safety/standing"
-	"quoin.dev/server/peer"
-	"quoin.dev/server/raftnode"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/state/auth"
 )
 
 // DirectoryLock makes a member the owner of its data directory.
@@ -122,7 +122,7 @@ type Member struct {
 	fatal         func(error)
 	meter         *Meter
 	tasks         *meter.Tasks
-	stopper       *stopper.Stopper
+	stopper       *base.Stopper
 	stopOnce      sync.Once
 	ready         chan struct{}
 	shares        memlimit.Shares
@@ -135,7 +135,7 @@ type Member struct {
 	store  *store.Store
 	tokens auth.TokenProvider
 
-	reserve      *reserve.Keeper
+	reserve      *volume.Keeper
 	reserveBytes int64
 	transfers    backend.Transfers
 
@@ -176,12 +176,12 @@ type Member struct {
 	health       *health.State
 	monitor      *health.Monitor
 	redirects    *redirect.Monitor
-	checker      *corrupt.Checker
+	checker      *compare.Checker
 	clusterCheck *clustercheck.Checker
 	standing     *standing.Keeper
 	mixed        *mixed.Peers
 	withheld     sync.Map // by follower: the applied index at which its last snapshot was withheld
-	addresses    *addrcheck.Checker
+	addresses    *miswired.AddressChecker
 	readiness    *readiness.Checker
 	supervised   atomic.Bool // Supervise was called
 }
@@ -215,7 +215,7 @@ func newMember(o Options) *Member {
 		meter:   &Meter{Meter: stats.New(), Peers: new(peer.Meter)},
 		repairs: o.Repairs,
 		aside:   aside.New(o.DataFS, o.Config.MemberDir(), o.Config.Storage.MaxRepairs, o.Logger),
-		stopper: stopper.New(),
+		stopper: base.NewStopper(),
 		ready:   make(chan struct{}),
 		health:  health.New(o.Logger),
 		tracker: leadership.NewTracker(o.Logger, o.Config.Raft.ElectionTimeout),
@@ -256,7 +256,7 @@ func (m *Member) run(resolver *net.Resolver) {
 	}
 
 	ctx := m.stopper.Context()
-	m.addresses = &addrcheck.Checker{
+	m.addresses = &miswired.AddressChecker{
 		ID: m.id, Config: m.cfg, Logger: m.logger, Resolver: resolver, Cluster: m.store.Cluster, HasLeader: m.tracker.HasLeader,
 	}
 	raiseNoSpace := func() error { return m.raise(context.Background(), m.id, pb.AlarmType_NOSPACE) }

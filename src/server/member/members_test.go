@@ -15,8 +15,8 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/membership"
 	"quoin.dev/storage/schema"
+	"quoin.dev/storage/state/membership"
 )
 
 // newcomer is a member that joins a running cluster. Its peer port opens before it starts.

@@ -3,13 +3,13 @@ package member
 import (
 	"cmp"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/consensus/raftnode"
 	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/internal/limits/memlimit"
 	"quoin.dev/server/internal/request/footprint"
-	"quoin.dev/server/raftnode"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/state/apply"
 )
 
 func (m *Member) wireMemory(o Options) {

@@ -8,8 +8,8 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/consensus/peer"
 	"quoin.dev/server/internal/limits/memlimit"
-	"quoin.dev/server/peer"
 )
 
 func withLittleMemory(cfg *config.Config) { cfg.Limits.MemoryBudgetBytes = memlimit.MinBytes }

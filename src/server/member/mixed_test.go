@@ -10,11 +10,11 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/membershippb"
 
-	"quoin.dev/server/auth"
-	"quoin.dev/server/internal/legacy"
-	"quoin.dev/server/internal/safety/lineage"
-	"quoin.dev/server/raftnode"
+	"quoin.dev/server/internal/consensus/raftnode"
+	"quoin.dev/server/internal/data/lineage"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/legacy"
 )
 
 // What a member takes its peers for.

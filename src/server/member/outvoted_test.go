@@ -14,9 +14,9 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/damage"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/safety/lineage"
+	"quoin.dev/server/internal/data/lineage"
+	"quoin.dev/storage/state/apply"
 )
 
 // expectSelfRepair waits until a member reports that it is outvoted, restarts it as its process would, and checks the result.

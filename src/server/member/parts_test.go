@@ -17,10 +17,10 @@ import (
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/disk/datadir"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/data/datadir"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/restore"
+	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
 )
 

@@ -13,7 +13,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/leasepb"
 
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 // FuzzPeerRequests checks that no request to the peer port causes a server error. It uses the wall clock, because all inputs share one

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"quoin.dev/server/internal/cluster/autocluster"
-	"quoin.dev/server/internal/cluster/peerhttp"
+	"quoin.dev/server/internal/consensus/peerhttp"
 )
 
 // PeerPort handles peer requests from before Start on. It responds with 503 until Attach, except to requests for Auto.

@@ -5,9 +5,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"quoin.dev/server/auth"
-	"quoin.dev/server/internal/cluster/peerhttp"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/membership"
 )
 
 // PromoteMember makes a learner a voter and returns all members. It acts as root. Errors: ErrLearnerNotReady, ErrNotEnoughStarted,

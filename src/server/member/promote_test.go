@@ -8,8 +8,8 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/server/auth"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/membership"
 )
 
 func TestPeerPortAuthorizesPromotions(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"quoin.dev/server/internal/base/sleep"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/server/internal/cluster/readiness"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/internal/cluster/peerhttp"
+	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/state/apply"
 )
 
 // recheckPath makes a member compare its data with its peers'. It acts only on its own result.

@@ -10,8 +10,8 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/cluster/peerhttp"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
 )
 

@@ -9,7 +9,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 // etcd#22652: the leader of two members is removed, sees a single voter, and is then partitioned. Its reads must not miss writes that the

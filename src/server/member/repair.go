@@ -9,10 +9,10 @@ import (
 
 	"quoin.dev/pkg/meter"
 
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/cluster/autocluster"
-	"quoin.dev/server/internal/disk/datadir"
-	"quoin.dev/server/internal/disk/store"
-	"quoin.dev/server/internal/safety/health"
+	"quoin.dev/server/internal/data/datadir"
+	"quoin.dev/server/internal/data/store"
 	"quoin.dev/server/internal/safety/repair"
 )
 

@@ -24,7 +24,7 @@ import (
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/disk/datadir"
+	"quoin.dev/server/internal/data/datadir"
 	"quoin.dev/server/internal/safety/repair"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/wal"

@@ -14,7 +14,7 @@ import (
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/disk/datadir"
+	"quoin.dev/server/internal/data/datadir"
 )
 
 // canary is the value that the repair tests corrupt on disk.

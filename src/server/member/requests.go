@@ -8,11 +8,11 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/auth"
+	"quoin.dev/server/internal/base/health"
+	"quoin.dev/server/internal/data/watch"
 	"quoin.dev/server/internal/request/proposal"
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/watch"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/auth"
 )
 
 // Propose sends an internal request through the log and returns the result of applying it here. It takes ownership of r.

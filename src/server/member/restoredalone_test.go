@@ -7,7 +7,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 // withToken gives all members the same full --initial-cluster, and a token.

@@ -14,7 +14,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/auth"
+	"quoin.dev/storage/state/auth"
 )
 
 // passwordFile is a member with --root-password-file.

@@ -12,7 +12,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/disk/datadir"
+	"quoin.dev/server/internal/data/datadir"
 	"quoin.dev/server/internal/safety/standing"
 )
 

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/safety/health"
+	"quoin.dev/server/internal/base/health"
 )
 
 // Settings returns the settings that were given or differ from their defaults, by flag name. The values include secrets.

@@ -14,8 +14,8 @@ import (
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/data/lineage"
 	"quoin.dev/server/internal/request/redirect"
-	"quoin.dev/server/internal/safety/lineage"
 )
 
 // promptly bounds a request that waits for no disk, no tick and no timeout.

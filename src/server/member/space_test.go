@@ -11,8 +11,8 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/config"
+	"quoin.dev/storage/state/apply"
 )
 
 // fillWithHistory rewrites one key until the alarm is raised.

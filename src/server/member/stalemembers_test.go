@@ -5,9 +5,9 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/server/membership"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
+	"quoin.dev/storage/state/membership"
 )
 
 // etcd#20967: old versions left members of a former cluster in the database. The leader removes them permanently.

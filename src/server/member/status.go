@@ -10,9 +10,9 @@ import (
 
 	"quoin.dev/api/version"
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/request/redirect"
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 // Status is a member's local view of itself.

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/membership"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/state/membership"
 )
 
 // receiveOwnSnapshot stores a snapshot of m as if m had received it, and returns it.

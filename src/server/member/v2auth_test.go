@@ -8,9 +8,9 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"quoin.dev/pkg/vfs"
-	"quoin.dev/server/internal/disk/datadir"
-	"quoin.dev/server/internal/legacy"
-	"quoin.dev/server/raftnode"
+	"quoin.dev/server/internal/consensus/raftnode"
+	"quoin.dev/server/internal/data/datadir"
+	"quoin.dev/storage/state/legacy"
 )
 
 const v2AuthWarning = "v2 authentication"

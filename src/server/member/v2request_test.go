@@ -16,10 +16,10 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/legacy"
-	"quoin.dev/server/membership"
-	"quoin.dev/server/raftnode"
+	"quoin.dev/server/internal/consensus/raftnode"
 	"quoin.dev/storage/layout"
+	"quoin.dev/storage/state/legacy"
+	"quoin.dev/storage/state/membership"
 )
 
 // v2Entry encodes a v2 API request as etcd 3.5 does, including the fields that are zero.

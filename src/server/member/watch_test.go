@@ -11,9 +11,9 @@ import (
 
 	"quoin.dev/api/mvccpb"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/config"
-	"quoin.dev/server/watch"
+	"quoin.dev/server/internal/data/watch"
+	"quoin.dev/storage/state/apply"
 )
 
 // watcher is one watch of a member.

@@ -7,11 +7,11 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/cluster/autocluster"
-	"quoin.dev/server/internal/cluster/peerhttp"
+	"quoin.dev/server/internal/consensus/peer"
+	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/server/internal/request/rootuser"
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/peer"
 )
 
 // AutoCluster implements --initial-cluster-state=auto for one start of a member. The caller creates it, because its peers must

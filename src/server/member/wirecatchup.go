@@ -5,8 +5,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/server/internal/data/datadir"
 	"quoin.dev/server/internal/disk/catchup"
-	"quoin.dev/server/internal/disk/datadir"
 )
 
 func (m *Member) wireCatchup() {

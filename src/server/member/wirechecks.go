@@ -9,16 +9,16 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/config"
-	"quoin.dev/server/corrupt"
-	"quoin.dev/server/internal/cluster/peerhttp"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/cluster/topology"
+	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/server/internal/request/redirect"
 	"quoin.dev/server/internal/safety/clustercheck"
-	"quoin.dev/server/internal/safety/health"
+	"quoin.dev/server/internal/safety/compare"
 	"quoin.dev/server/internal/safety/standing"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/state/apply"
 )
 
 // compareInterval is the least time between two comparisons of the running hashes.
@@ -45,15 +45,15 @@ func (m *Member) newClusterCheck(clusterID uint64, view topology.View) *clusterc
 	}
 }
 
-func (m *Member) newCorruptionCheck() *corrupt.Checker {
-	o := corrupt.Options{Patience: m.cfg.RequestTimeout(), FullInterval: m.cfg.Storage.CorruptCheckTime}
+func (m *Member) newCorruptionCheck() *compare.Checker {
+	o := compare.Options{Patience: m.cfg.RequestTimeout(), FullInterval: m.cfg.Storage.CorruptCheckTime}
 	if m.cfg.Features.Enabled(config.FeatureCompactHashCheck) {
 		o.CompactionInterval = m.cfg.Storage.CompactHashCheckTime
 	}
 	if !m.cfg.Explicit("corrupt-check-time") && o.FullInterval == 0 {
 		o.RunningInterval = compareInterval
 	}
-	return corrupt.New(corrupt.Host{
+	return compare.New(compare.Host{
 		ID:          m.id,
 		Others:      m.topology.Others,
 		Voters:      m.topology.Voters,

@@ -13,10 +13,10 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/leasepb"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/config"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
+	"quoin.dev/storage/state/apply"
 )
 
 // churn grants and revokes leases and changes roles until the returned function is called.

@@ -5,11 +5,11 @@ import (
 	"context"
 	"time"
 
-	"quoin.dev/server/internal/cluster/peerhttp"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/server/internal/consensus/raftnode"
+	"quoin.dev/server/internal/data/lineage"
 	"quoin.dev/server/internal/safety/fence"
-	"quoin.dev/server/internal/safety/lineage"
-	"quoin.dev/server/membership"
-	"quoin.dev/server/raftnode"
+	"quoin.dev/storage/state/membership"
 )
 
 // listenFirst is the least time that an empty member that --initial-cluster lists alone waits to be contacted by a cluster that has

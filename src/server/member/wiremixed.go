@@ -6,8 +6,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"quoin.dev/server/internal/legacy"
 	"quoin.dev/server/internal/request/mixed"
+	"quoin.dev/storage/state/legacy"
 )
 
 func (m *Member) wireMixed(ctx context.Context) {

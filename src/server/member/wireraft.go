@@ -14,13 +14,13 @@ import (
 	"quoin.dev/api/version"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/cluster/peerhttp"
 	"quoin.dev/server/internal/cluster/topology"
-	"quoin.dev/server/internal/legacy"
+	"quoin.dev/server/internal/consensus/peer"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/server/internal/consensus/raftnode"
 	"quoin.dev/server/internal/safety/fence"
 	"quoin.dev/server/internal/safety/repair"
-	"quoin.dev/server/peer"
-	"quoin.dev/server/raftnode"
+	"quoin.dev/storage/state/legacy"
 )
 
 func (m *Member) wireTransport(c peer.Config) {

@@ -10,7 +10,7 @@ import (
 
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/internal/disk/reserve"
+	"quoin.dev/server/internal/data/volume"
 	"quoin.dev/server/logging"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/layout"
@@ -26,7 +26,7 @@ const (
 )
 
 func (m *Member) wireReserve(o Options) {
-	m.reserve = &reserve.Keeper{Logger: m.logger, Files: m.dispensableFiles, FreeBytes: vfs.FreeBytes}
+	m.reserve = &volume.Keeper{Logger: m.logger, Files: m.dispensableFiles, FreeBytes: vfs.FreeBytes}
 	m.reserveBytes = reserveSegments * cmp.Or(o.WALSegmentBytes, wal.DefaultSegmentBytes)
 }
 
@@ -36,10 +36,10 @@ func (m *Member) databaseDir() string {
 }
 
 // dispensableFiles lists everything that gives way to the data, in the order in which it does. A transfer can be repeated; a log is lost.
-func (m *Member) dispensableFiles() []reserve.File {
-	var downloads, forPeers []reserve.File
+func (m *Member) dispensableFiles() []volume.File {
+	var downloads, forPeers []volume.File
 	for _, h := range m.transfers.Held() {
-		f := reserve.File{What: "database of a snapshot download", Path: m.databaseDir(), Bytes: h.Bytes, Release: func() error {
+		f := volume.File{What: "database of a snapshot download", Path: m.databaseDir(), Bytes: h.Bytes, Release: func() error {
 			h.Release()
 			return nil
 		}}
@@ -55,13 +55,13 @@ func (m *Member) dispensableFiles() []reserve.File {
 }
 
 // rotatedFiles lists the predecessors of a log file, oldest first. path is empty if there is no such log.
-func rotatedFiles(what, path string) (files []reserve.File) {
+func rotatedFiles(what, path string) (files []volume.File) {
 	if path == "" {
 		return nil
 	}
 	for _, info := range logging.Rotated(path) {
 		name := filepath.Join(filepath.Dir(path), info.Name())
-		files = append(files, reserve.File{What: what, Path: name, Bytes: info.Size(), Release: func() error { return os.Remove(name) }})
+		files = append(files, volume.File{What: what, Path: name, Bytes: info.Size(), Release: func() error { return os.Remove(name) }})
 	}
 	return files
 }

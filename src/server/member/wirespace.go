@@ -8,11 +8,11 @@ import (
 
 	"quoin.dev/server/compactor"
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/cluster/peerhttp"
+	"quoin.dev/server/internal/base/health"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/server/internal/data/space"
 	"quoin.dev/server/internal/disk/quota"
-	"quoin.dev/server/internal/disk/space"
 	"quoin.dev/server/internal/request/proposal"
-	"quoin.dev/server/internal/safety/health"
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/mvcc"
 )

@@ -10,7 +10,7 @@ import (
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/safety/lineage"
+	"quoin.dev/server/internal/data/lineage"
 	"quoin.dev/server/internal/safety/standing"
 	"quoin.dev/storage/mvcc"
 )

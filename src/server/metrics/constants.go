@@ -9,7 +9,7 @@ import (
 	"quoin.dev/api/version"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 // Metrics that never change while a member runs, or that describe components it does not have.

@@ -12,7 +12,7 @@ import (
 	"quoin.dev/server/audit"
 	"quoin.dev/server/internal/limits/connlimit"
 	"quoin.dev/server/member"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 // collectTimeout bounds how long a scrape waits for the raft core.

@@ -1,9 +1,9 @@
 package metrics
 
 import (
+	"quoin.dev/server/internal/consensus/peer"
 	"quoin.dev/server/member"
-	"quoin.dev/server/membership"
-	"quoin.dev/server/peer"
+	"quoin.dev/storage/state/membership"
 )
 
 var (

@@ -2,7 +2,7 @@ package metrics
 
 import (
 	"quoin.dev/server/member"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 // Metrics that etcd does not have.

@@ -20,7 +20,7 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/embed"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 // Every number follows what a client does.

@@ -11,7 +11,7 @@ import (
 	"quoin.dev/api/v3electionpb"
 	"quoin.dev/api/v3lockpb"
 
-	"quoin.dev/server/auth"
+	"quoin.dev/storage/state/auth"
 )
 
 // rule says who may call a method while authentication is on.

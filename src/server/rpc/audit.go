@@ -17,7 +17,7 @@ import (
 	"quoin.dev/api/rpctypes"
 
 	"quoin.dev/server/audit"
-	"quoin.dev/server/auth"
+	"quoin.dev/storage/state/auth"
 )
 
 // auditor writes client requests and their outcomes to the audit log.

@@ -6,8 +6,8 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 
-	"quoin.dev/server/auth"
 	"quoin.dev/server/internal/request/redirect"
+	"quoin.dev/storage/state/auth"
 )
 
 // authServer serves etcdserverpb.Auth. Changes go through the raft log. Queries are linearizable reads of local state.

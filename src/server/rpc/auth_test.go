@@ -10,9 +10,9 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 
-	"quoin.dev/server/auth"
 	"quoin.dev/server/config"
 	"quoin.dev/server/member"
+	"quoin.dev/storage/state/auth"
 )
 
 func TestUsersAndRolesAreListedAsTheyWereChanged(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"quoin.dev/pkg/types"
 	"quoin.dev/server/member"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 // clusterServer serves etcdserverpb.Cluster. Its response headers carry no revision, since membership has none.

@@ -11,7 +11,7 @@ import (
 	"quoin.dev/api/mvccpb"
 	"quoin.dev/api/v3electionpb"
 
-	"quoin.dev/server/auth"
+	"quoin.dev/storage/state/auth"
 )
 
 // Election errors.

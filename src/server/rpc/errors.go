@@ -10,12 +10,12 @@ import (
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/pkg/damage"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/auth"
-	"quoin.dev/server/lease"
 	"quoin.dev/server/member"
-	"quoin.dev/server/membership"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/lease"
+	"quoin.dev/storage/state/membership"
 )
 
 // wireErrors maps internal errors to API errors.

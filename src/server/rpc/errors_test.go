@@ -13,11 +13,11 @@ import (
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/pkg/damage"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/auth"
-	"quoin.dev/server/lease"
 	"quoin.dev/server/member"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/lease"
 )
 
 // TestErrorsLeaveAsPublished spells out code and text of every error that leaves a member: clients match both.

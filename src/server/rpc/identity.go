@@ -12,9 +12,9 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/auth"
 	"quoin.dev/server/member"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/auth"
 )
 
 // bearer is an optional prefix of a token.

@@ -16,7 +16,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 
-	"quoin.dev/server/auth"
+	"quoin.dev/storage/state/auth"
 )
 
 // TestWhoSends is the policy for tokens and certificates (CVE-2018-16886): the name in a certificate counts only where all clients

@@ -8,8 +8,8 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/auth"
-	"quoin.dev/server/lease"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/lease"
 )
 
 const (

@@ -7,10 +7,10 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/auth"
 	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/member"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/auth"
 )
 
 // kvServer serves etcdserverpb.KV.

@@ -7,9 +7,9 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/lease"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/lease"
 )
 
 // leaseServer serves etcdserverpb.Lease.

@@ -14,8 +14,8 @@ import (
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/pkg/meter"
 
+	"quoin.dev/server/internal/data/watch"
 	"quoin.dev/server/internal/request/redirect"
-	"quoin.dev/server/watch"
 )
 
 // Meter holds the metrics of gRPC calls. Create it with NewMeter. NewServer registers the server's methods with it.

@@ -17,7 +17,7 @@ import (
 
 	"quoin.dev/api/rpctypes"
 
-	"quoin.dev/server/watch"
+	"quoin.dev/server/internal/data/watch"
 )
 
 // A client says its version, and may say anything: it must not fill the memory, nor break what Prometheus reads.

@@ -5,7 +5,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
+	"quoin.dev/storage/state/apply"
 )
 
 // response is the response to a transaction or a delete: a message, or an *outlinedReply.

@@ -10,7 +10,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/mvccpb"
 
-	"quoin.dev/server/apply"
+	"quoin.dev/storage/state/apply"
 )
 
 // randomOutline nests transactions whose sizes lie on both sides of copiedBytes and pieceBytes.

@@ -9,10 +9,10 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/auth"
 	"quoin.dev/server/member"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/auth"
 )
 
 // firstChunkKeys is the number of key-value pairs in the first message of a stream. Later messages adapt to the size of the pairs.

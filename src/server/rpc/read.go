@@ -8,10 +8,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/member"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/state/apply"
 )
 
 const (

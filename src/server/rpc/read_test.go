@@ -19,11 +19,11 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/internal/limits/memlimit"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/state/apply"
 )
 
 var anySize = grpc.MaxCallRecvMsgSize(math.MaxInt32)

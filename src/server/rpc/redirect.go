@@ -9,7 +9,7 @@ import (
 
 	"quoin.dev/api/rpctypes"
 
-	"quoin.dev/server/internal/base/sleep"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/server/internal/request/redirect"
 )
 

@@ -17,8 +17,8 @@ import (
 	"quoin.dev/api/usagepb"
 	"quoin.dev/api/v3electionpb"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/internal/request/redirect"
+	"quoin.dev/storage/state/apply"
 )
 
 // clientOf returns the kind of a call's client. Only etcd's Go client and quoin's send their API version.

@@ -9,7 +9,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
-	"quoin.dev/server/internal/base/sleep"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/server/internal/request/redirect"
 )
 

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"quoin.dev/server/auth"
-	"quoin.dev/server/watch"
+	"quoin.dev/server/internal/data/watch"
+	"quoin.dev/storage/state/auth"
 )
 
 // A call that stays open is authorized again whenever users or roles change. The applier publishes such a change before it applies the

@@ -28,7 +28,7 @@ import (
 	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/internal/limits/memlimit"
 	"quoin.dev/server/member"
-	"quoin.dev/server/peer/memnet"
+	"quoin.dev/server/nettest"
 )
 
 // served is a member alone in its cluster, its services, and a client of them.
@@ -49,7 +49,7 @@ func startMember(t *testing.T, adapt func(*config.Config)) *member.Member {
 	}
 	m, err := member.Start(member.Options{
 		Config: cfg, Logger: zap.NewNop(), Fatal: func(err error) { t.Error(err) },
-		Dialer: memnet.New().Host("m0"), WALSegmentBytes: 1 << 20,
+		Dialer: nettest.NewNetwork().Host("m0"), WALSegmentBytes: 1 << 20,
 	})
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
 	t.Cleanup(m.Stop)
@@ -96,7 +96,7 @@ const clientHost = "192.0.2.1"
 // connect runs a server on a network in memory, and returns a connection to it.
 func connect(t *testing.T, server *grpc.Server, options ...grpc.DialOption) *grpc.ClientConn {
 	t.Helper()
-	network := memnet.New()
+	network := nettest.NewNetwork()
 	l, err := network.Host("m0").Listen("m0:2379")
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
 	dial := func(ctx context.Context) (net.Conn, error) {

@@ -24,7 +24,7 @@ import (
 	"quoin.dev/server/audit"
 	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/member"
-	"quoin.dev/server/oneport"
+	"quoin.dev/server/port/oneport"
 )
 
 // Limits and sizes of a server.

@@ -21,8 +21,8 @@ import (
 	"quoin.dev/api/v3electionpb"
 	"quoin.dev/api/v3lockpb"
 
+	"quoin.dev/server/internal/data/watch"
 	"quoin.dev/server/internal/limits/usage"
-	"quoin.dev/server/watch"
 )
 
 // top attributes requests to clients and keys, and serves the result as usagepb.Usage.

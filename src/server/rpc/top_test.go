@@ -24,10 +24,10 @@ import (
 	"quoin.dev/api/v3lockpb"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/data/watch"
 	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/internal/limits/usage"
 	"quoin.dev/server/member"
-	"quoin.dev/server/watch"
 )
 
 func askTop(ctx context.Context, t *testing.T, s *served) *usagepb.TopResponse {

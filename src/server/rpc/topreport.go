@@ -11,9 +11,9 @@ import (
 
 	"quoin.dev/api/usagepb"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/internal/limits/usage"
+	"quoin.dev/storage/state/apply"
 )
 
 // Defaults and limits of a usagepb.TopRequest.

@@ -11,12 +11,12 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/auth"
 	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/server/member"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/auth"
 )
 
 // serveTxn serves read-only transactions locally and sends all others through the log.

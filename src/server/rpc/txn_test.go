@@ -15,9 +15,9 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/member"
+	"quoin.dev/storage/state/apply"
 )
 
 func TestRowsThatAWriteMayReturn(t *testing.T) {

@@ -14,11 +14,11 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/mvccpb"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/auth"
-	"quoin.dev/server/lease"
+	"quoin.dev/server/internal/data/watch"
 	"quoin.dev/server/member"
-	"quoin.dev/server/watch"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/lease"
 )
 
 // waitQueue is the queue behind a lock or election: the keys under a name, ordered by create revision. Each waiter has the key

@@ -16,10 +16,10 @@ import (
 	"quoin.dev/api/v3electionpb"
 	"quoin.dev/api/v3lockpb"
 
-	"quoin.dev/server/auth"
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/data/watch"
 	"quoin.dev/server/internal/limits/budget"
-	"quoin.dev/server/watch"
+	"quoin.dev/storage/state/auth"
 )
 
 // TestALockIsNotTakenFromBehindWhoGaveUp: three stand in line, the second leaves. The third has nobody directly in front of it any

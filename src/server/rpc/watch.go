@@ -14,9 +14,9 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/auth"
-	"quoin.dev/server/watch"
+	"quoin.dev/server/internal/data/watch"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/auth"
 )
 
 // progressJitter lengthens a stream's progress interval by a random fraction of up to 1/progressJitter. Streams that were opened

@@ -19,7 +19,7 @@ import (
 	"quoin.dev/api/rpctypes"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/watch"
+	"quoin.dev/server/internal/data/watch"
 )
 
 // watches is the client of a watch stream.

@@ -9,8 +9,8 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
+	"quoin.dev/server/internal/data/watch"
 	"quoin.dev/server/member"
-	"quoin.dev/server/watch"
 )
 
 // Field numbers of WatchResponse. Events arrive already encoded with their tag.

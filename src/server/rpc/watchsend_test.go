@@ -12,7 +12,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/mvccpb"
 
-	"quoin.dev/server/watch"
+	"quoin.dev/server/internal/data/watch"
 )
 
 // TestWatchMessageMatchesProtobuf compares the encoding of random responses with that of the protobuf library.

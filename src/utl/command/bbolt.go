@@ -9,9 +9,9 @@ import (
 
 	"quoin.dev/pkg/plain"
 	"quoin.dev/storage/backend"
-	"quoin.dev/utl/inspect"
-	"quoin.dev/utl/printer"
-	"quoin.dev/utl/storefile"
+	"quoin.dev/utl/internal/inspect"
+	"quoin.dev/utl/internal/printer"
+	"quoin.dev/utl/internal/storefile"
 )
 
 func (a *app) bboltCommand() *cobra.Command {

@@ -10,7 +10,7 @@ import (
 
 	"quoin.dev/pkg/human"
 	"quoin.dev/storage/backend"
-	"quoin.dev/utl/storefile"
+	"quoin.dev/utl/internal/storefile"
 )
 
 func (a *app) defragCommand() *cobra.Command {

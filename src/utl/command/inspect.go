@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/pkg/plain"
-	"quoin.dev/utl/inspect"
-	"quoin.dev/utl/printer"
+	"quoin.dev/utl/internal/inspect"
+	"quoin.dev/utl/internal/printer"
 )
 
 // lister writes the items of a dump, one per line.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"quoin.dev/utl/migrate"
+	"quoin.dev/utl/internal/migrate"
 )
 
 func (a *app) migrateCommand() *cobra.Command {

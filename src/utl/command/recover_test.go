@@ -18,12 +18,12 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/vfs"
-	"quoin.dev/server/membership"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
+	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
 	"quoin.dev/utl/command"
-	"quoin.dev/utl/storefile"
+	"quoin.dev/utl/internal/storefile"
 )
 
 // stopped describes a stopped member of the cluster of node1 to node3, whose database has applied nothing.

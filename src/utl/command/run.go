@@ -17,8 +17,8 @@ import (
 	"quoin.dev/pkg/input/inputflag"
 	"quoin.dev/pkg/plain"
 	"quoin.dev/pkg/vfs"
-	"quoin.dev/utl/printer"
-	"quoin.dev/utl/storefile"
+	"quoin.dev/utl/internal/printer"
+	"quoin.dev/utl/internal/storefile"
 )
 
 // Process holds the arguments and output streams of a run, so that tests can substitute them.

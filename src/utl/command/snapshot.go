@@ -9,8 +9,8 @@ import (
 
 	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/plain"
+	"quoin.dev/utl/internal/storefile"
 	"quoin.dev/utl/restore"
-	"quoin.dev/utl/storefile"
 )
 
 func (a *app) snapshotCommand() *cobra.Command {

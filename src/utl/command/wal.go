@@ -15,7 +15,7 @@ import (
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/wal"
-	"quoin.dev/utl/inspect"
+	"quoin.dev/utl/internal/inspect"
 )
 
 func (a *app) walCommand() *cobra.Command {

@@ -12,8 +12,8 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"quoin.dev/storage/wal"
+	"quoin.dev/utl/internal/storefile"
 	"quoin.dev/utl/restore"
-	"quoin.dev/utl/storefile"
 )
 
 // victimDir is set in a process that restores and is killed meanwhile.

@@ -29,9 +29,9 @@ import (
 	"quoin.dev/storage/schema"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/wal"
-	"quoin.dev/utl/inspect"
+	"quoin.dev/utl/internal/inspect"
+	"quoin.dev/utl/internal/storefile"
 	"quoin.dev/utl/restore"
-	"quoin.dev/utl/storefile"
 )
 
 func must(t testing.TB, err error) {

@@ -14,7 +14,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/pkg/tlsfiles/certtest"
 	"quoin.dev/quoin/e2e/interop/lab"
 	"quoin.dev/quoin/internal/loopdisk"
@@ -74,7 +74,7 @@ func (r *run) startCluster(binary string) {
 		r.awaitReady(m)
 		conn := m.Conn(r.t)
 		kv := pb.NewKVClient(conn)
-		testwait.NoError(r.t, "log in", func() error { // now, since later calls have short timeouts
+		testkit.WaitNoError(r.t, "log in", func() error { // now, since later calls have short timeouts
 			_, err := revision(r.ctx, kv)
 			return err
 		})
@@ -120,7 +120,7 @@ func (r *run) leader() *lab.Member {
 }
 
 func (r *run) placeLeader() {
-	testwait.NoError(r.t, "move the leader", func() error {
+	testkit.WaitNoError(r.t, "move the leader", func() error {
 		current := lab.LeaderOf(r.t, r.members...)
 		if current == r.leader() {
 			return nil

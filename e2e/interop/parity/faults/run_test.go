@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/pkg/tlsfiles/certtest"
 	"quoin.dev/quoin/e2e/interop/parity/faults/workload"
 )
@@ -95,7 +95,7 @@ func (r *run) measure(clients []*clientProcess, awaitOtherSides func()) outcome 
 	if r.compaction != "none" {
 		var target int64
 		if r.compaction == "before" {
-			testwait.NoError(r.t, "read the victim's revision", func() (err error) {
+			testkit.WaitNoError(r.t, "read the victim's revision", func() (err error) {
 				target, err = revision(ctx, r.direct[0])
 				return err
 			})

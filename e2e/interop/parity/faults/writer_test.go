@@ -8,7 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"quoin.dev/pkg/testwait"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/parity/faults/workload"
 	"quoin.dev/quoin/internal/sleep"
 )
@@ -41,7 +41,7 @@ func (r *run) put(timeout time.Duration, request *pb.PutRequest) error {
 
 func (r *run) mustPut(request *pb.PutRequest) {
 	timeout := quickTimeout
-	testwait.NoError(r.t, "write "+string(request.Key), func() error {
+	testkit.WaitNoError(r.t, "write "+string(request.Key), func() error {
 		defer func() { timeout = min(2*timeout, patientTimeout) }()
 		return r.put(timeout, request)
 	})
@@ -61,7 +61,7 @@ func (r *run) keepBusy(ctx context.Context) (outage time.Duration) {
 }
 
 func (r *run) lastVersion() (version int64) {
-	testwait.NoError(r.t, "read the busy key", func() error {
+	testkit.WaitNoError(r.t, "read the busy key", func() error {
 		return r.onHealthy(patientTimeout, func(ctx context.Context, kv pb.KVClient) error {
 			response, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(workload.BusyKey)})
 			for _, found := range response.GetKvs() {

@@ -9,7 +9,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
-	"quoin.dev/ctl/internal/probe"
+	"quoin.dev/ctl/internal/observe/probe"
 )
 
 // alertsWait bounds the requests for the alerts. The script asks again every few seconds.

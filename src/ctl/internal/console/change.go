@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"quoin.dev/api/rpctypes"
-	"quoin.dev/ctl/internal/probe"
+	"quoin.dev/ctl/internal/observe/probe"
 	"quoin.dev/ctl/internal/valueview"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"quoin.dev/client"
-	"quoin.dev/ctl/diagnosis"
 	"quoin.dev/ctl/internal/cmdline"
+	"quoin.dev/ctl/internal/observe/diagnosis"
 	"quoin.dev/pkg/clusterurl"
 	"quoin.dev/pkg/human"
 )

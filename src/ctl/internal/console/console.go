@@ -16,7 +16,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/cmdline"
-	"quoin.dev/ctl/internal/monitor"
+	"quoin.dev/ctl/internal/observe/monitor"
 )
 
 //go:embed assets templates

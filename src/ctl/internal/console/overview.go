@@ -3,7 +3,7 @@ package console
 import (
 	"time"
 
-	"quoin.dev/ctl/internal/monitor"
+	"quoin.dev/ctl/internal/observe/monitor"
 )
 
 func (r *request) banner() error {

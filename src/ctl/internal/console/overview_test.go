@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/ctl/diagnosis"
-	"quoin.dev/ctl/internal/monitor"
+	"quoin.dev/ctl/internal/observe/diagnosis"
+	"quoin.dev/ctl/internal/observe/monitor"
 )
 
 func TestOverviewDuringMigration(t *testing.T) {

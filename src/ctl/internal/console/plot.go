@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"quoin.dev/ctl/internal/monitor"
+	"quoin.dev/ctl/internal/observe/monitor"
 )
 
 // A plot is a chart in the coordinates of its SVG, 0 to 100 on both axes.

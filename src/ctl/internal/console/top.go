@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"quoin.dev/ctl/internal/monitor"
-	"quoin.dev/ctl/internal/top"
+	"quoin.dev/ctl/internal/observe/monitor"
+	"quoin.dev/ctl/internal/observe/top"
 )
 
 const (

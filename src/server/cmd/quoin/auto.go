@@ -9,7 +9,7 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/embed"
-	"quoin.dev/server/forcenew"
+	"quoin.dev/storage/forcenew"
 )
 
 // pausePoll is how soon a member notices `quoinutl recover --pause`.

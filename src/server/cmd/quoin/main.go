@@ -20,11 +20,11 @@ import (
 	"quoin.dev/pkg/meter"
 	"quoin.dev/pkg/vfs"
 
+	"quoin.dev/server/cmd/quoin/internal/preflight"
+	"quoin.dev/server/cmd/quoin/internal/stopsignal"
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/base/stopsignal"
 	"quoin.dev/server/internal/limits/memlimit"
 	"quoin.dev/server/logging"
-	"quoin.dev/server/preflight"
 	"quoin.dev/server/proxycmd"
 	"quoin.dev/server/systemd"
 )

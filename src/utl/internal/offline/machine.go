@@ -15,12 +15,12 @@ import (
 	"quoin.dev/api/version"
 	"quoin.dev/pkg/damage"
 	"quoin.dev/server/alarm"
-	"quoin.dev/server/apply"
-	"quoin.dev/server/auth"
-	"quoin.dev/server/lease"
-	"quoin.dev/server/membership"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/lease"
+	"quoin.dev/storage/state/membership"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 // A candidate is a survivor on any machine.

@@ -9,7 +9,7 @@ import (
 
 	"quoin.dev/pkg/human"
 	"quoin.dev/pkg/plain"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 	"quoin.dev/utl/internal/offline"
 )
 

@@ -16,14 +16,14 @@ import (
 	"quoin.dev/api/version"
 	"quoin.dev/pkg/human"
 	"quoin.dev/pkg/vfs"
-	"quoin.dev/server/forcenew"
-	"quoin.dev/server/membership"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/forcenew"
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/schema"
 	"quoin.dev/storage/snap"
+	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
-	"quoin.dev/utl/storefile"
+	"quoin.dev/utl/internal/storefile"
 )
 
 // bootstrapTerm is the term of the entries that a cluster has before its first election.

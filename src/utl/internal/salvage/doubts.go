@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/server/lease"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/state/lease"
 	"quoin.dev/utl/internal/offline"
 )
 

@@ -14,15 +14,15 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/vfs"
-	"quoin.dev/server/auth"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/restore"
 	"quoin.dev/storage/roster"
 	"quoin.dev/storage/schema"
 	"quoin.dev/storage/snap"
+	"quoin.dev/storage/state/auth"
 	"quoin.dev/storage/wal"
 	"quoin.dev/utl/internal/offline"
-	"quoin.dev/utl/storefile"
+	"quoin.dev/utl/internal/storefile"
 )
 
 // An identity describes the only member of the new directory, and where its log starts.

@@ -11,9 +11,9 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/leasepb"
-	"quoin.dev/server/lease"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
+	"quoin.dev/storage/state/lease"
 	"quoin.dev/utl/internal/offline"
 )
 

@@ -25,7 +25,7 @@ import (
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/restore"
-	"quoin.dev/utl/storefile"
+	"quoin.dev/utl/internal/storefile"
 )
 
 // Options of a salvage, named like the flags.

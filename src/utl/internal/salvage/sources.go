@@ -11,7 +11,7 @@ import (
 
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
-	"quoin.dev/utl/storefile"
+	"quoin.dev/utl/internal/storefile"
 )
 
 // survey checks the pages of a tree and reads its small buckets.

@@ -7,10 +7,10 @@ import (
 
 	"quoin.dev/pkg/meter"
 
-	"quoin.dev/server/lease"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/snap"
+	"quoin.dev/storage/state/lease"
 	"quoin.dev/storage/wal"
 )
 

@@ -16,8 +16,8 @@ import (
 	"quoin.dev/pkg/clusterurl"
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/internal/base/sleep"
-	"quoin.dev/server/membership"
+	"quoin.dev/pkg/sleep"
+	"quoin.dev/storage/state/membership"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 // blocker returns why the cluster is not at the desired size, or "" if it waits for no member.

@@ -12,14 +12,14 @@ import (
 
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/internal/disk/crashtest"
-	"quoin.dev/server/membership"
+	"quoin.dev/pkg/vfs/vfstest"
 	"quoin.dev/storage/layout"
+	"quoin.dev/storage/state/membership"
 )
 
 const removedID = 7
 
-var segmentPath = filepath.Join(crashtest.WALDir, "0.wal")
+var segmentPath = filepath.Join(vfstest.WALDir, "0.wal")
 
 // readyCluster responds to every request as a cluster with these members and a leader.
 type readyCluster []membership.Member
@@ -32,18 +32,18 @@ func (c readyCluster) RoundTrip(*http.Request) (*http.Response, error) {
 }
 
 // agentOn returns the agent of a new process.
-func agentOn(t *testing.T, disk *crashtest.Disk, members ...membership.Member) *Agent {
+func agentOn(t *testing.T, disk *vfstest.Disk, members ...membership.Member) *Agent {
 	a := agent(t, "m0", five)
-	a.DataDir, a.FS, a.WALDir, a.WALFS = disk.DataDir, disk.FS, crashtest.WALDir, disk.WALFS
+	a.DataDir, a.FS, a.WALDir, a.WALFS = disk.DataDir, disk.FS, vfstest.WALDir, disk.WALFS
 	a.Client = &http.Client{Transport: readyCluster(members)}
 	return a
 }
 
 // removeAndRestart creates a member's files, and interrupts a process that records its removal and prepares the next start. It then
 // prepares two more starts, with a power cut between them.
-func removeAndRestart(t *testing.T, disk *crashtest.Disk, members ...membership.Member) {
-	crashtest.WriteFile(t, disk.FS, layout.DBPath(disk.DataDir), "keys")
-	crashtest.WriteFile(t, disk.WALFS, segmentPath, "entries")
+func removeAndRestart(t *testing.T, disk *vfstest.Disk, members ...membership.Member) {
+	vfstest.WriteFile(t, disk.FS, layout.DBPath(disk.DataDir), "keys")
+	vfstest.WriteFile(t, disk.WALFS, segmentPath, "entries")
 	disk.Interrupt(func() error {
 		a := agentOn(t, disk, members...)
 		a.markRemoved(removedID)
@@ -54,7 +54,7 @@ func removeAndRestart(t *testing.T, disk *crashtest.Disk, members ...membership.
 	NewWithT(t).Expect(agentOn(t, disk, members...).Prepare(t.Context())).To(Succeed())
 }
 
-func expectFilesInPlace(w *WithT, disk *crashtest.Disk) {
+func expectFilesInPlace(w *WithT, disk *vfstest.Disk) {
 	w.Expect(layout.Removed.Path(layout.MemberDir(disk.DataDir))).NotTo(BeAnExistingFile())
 	w.Expect(os.ReadFile(layout.DBPath(disk.DataDir))).To(BeEquivalentTo("keys"))
 	w.Expect(vfs.ReadFile(disk.WALFS, segmentPath)).To(BeEquivalentTo("entries"))
@@ -62,7 +62,7 @@ func expectFilesInPlace(w *WithT, disk *crashtest.Disk) {
 
 func TestInterruptedRemovalSetsAllFilesAsideOrNone(t *testing.T) {
 	moved := 0
-	crashtest.Each(t, func(t *testing.T, disk *crashtest.Disk) {
+	vfstest.Each(t, func(t *testing.T, disk *vfstest.Disk) {
 		w := NewWithT(t)
 		removeAndRestart(t, disk)
 		old, _ := filepath.Glob(filepath.Join(disk.DataDir, layout.RemovedPrefix+"*"))
@@ -72,7 +72,7 @@ func TestInterruptedRemovalSetsAllFilesAsideOrNone(t *testing.T) {
 		}
 		moved++
 		w.Expect(os.ReadDir(disk.DataDir)).To(HaveLen(1))
-		w.Expect(disk.WALFS.ReadDir(crashtest.WALDir)).To(BeEmpty())
+		w.Expect(disk.WALFS.ReadDir(vfstest.WALDir)).To(BeEmpty())
 		w.Expect(os.ReadFile(filepath.Join(old[0], layout.Snap, layout.DB))).To(BeEquivalentTo("keys"))
 		w.Expect(os.ReadFile(filepath.Join(old[0], layout.WAL, "0.wal"))).To(BeEquivalentTo("entries"))
 	})
@@ -80,7 +80,7 @@ func TestInterruptedRemovalSetsAllFilesAsideOrNone(t *testing.T) {
 }
 
 func TestMemberThatIsStillListedKeepsItsFiles(t *testing.T) {
-	crashtest.Each(t, func(t *testing.T, disk *crashtest.Disk) {
+	vfstest.Each(t, func(t *testing.T, disk *vfstest.Disk) {
 		removeAndRestart(t, disk, membership.Member{ID: removedID})
 		expectFilesInPlace(NewWithT(t), disk)
 	})

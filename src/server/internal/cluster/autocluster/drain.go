@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/server/internal/base/timeouts"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 // quorumLostAfter is how long a member must have been without a leader until there is no quorum left to protect.

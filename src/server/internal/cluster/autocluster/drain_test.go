@@ -13,8 +13,8 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/internal/cluster/topology"
-	"quoin.dev/server/internal/disk/store"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/data/store"
+	"quoin.dev/storage/state/membership"
 )
 
 // A scale-down may begin during an outage. The members that stay then need this one when they return.

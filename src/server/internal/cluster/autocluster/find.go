@@ -10,7 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 // ErrStartOver means that the caller must close the data directory, call Prepare, and open it again.

@@ -13,9 +13,9 @@ import (
 
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/internal/cluster/peerhttp"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/storage/layout"
+	"quoin.dev/storage/state/membership"
 )
 
 func agent(t *testing.T, name, initialCluster string) *Agent {

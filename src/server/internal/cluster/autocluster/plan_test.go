@@ -11,7 +11,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 // parse reads peers such as "0:3 1:3,down 2:5,learner". The numbers are the position and the desired size. The ID is the position + 100.

@@ -15,11 +15,11 @@ import (
 
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/forcenew"
-	"quoin.dev/server/internal/safety/aside"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/data/aside"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/forcenew"
 	"quoin.dev/storage/layout"
+	"quoin.dev/storage/state/membership"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"quoin.dev/server/internal/base/timeouts"
-	"quoin.dev/server/internal/cluster/peerhttp"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/storage/state/membership"
 )
 
 // Path is where the peer port serves a Report.

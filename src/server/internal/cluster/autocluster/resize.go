@@ -11,7 +11,7 @@ import (
 
 	"quoin.dev/server/internal/base/timeouts"
 	"quoin.dev/server/internal/cluster/topology"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 const (

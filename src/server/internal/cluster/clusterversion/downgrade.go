@@ -9,8 +9,8 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/membershippb"
 
-	"quoin.dev/server/internal/legacy"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/legacy"
+	"quoin.dev/storage/state/membership"
 )
 
 // A downgrade lets operators replace members with the previous minor version, one at a time:

@@ -10,8 +10,8 @@ import (
 	"cmp"
 
 	"quoin.dev/api/version"
-	"quoin.dev/server/internal/legacy"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/legacy"
+	"quoin.dev/storage/state/membership"
 )
 
 // finalizeTarget is the target of a Downgrade request that ends a hold. etcd rejects it as malformed.

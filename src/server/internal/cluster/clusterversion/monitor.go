@@ -13,13 +13,13 @@ import (
 	"quoin.dev/api/version"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/base/stopper"
+	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/timeouts"
-	"quoin.dev/server/internal/cluster/peerhttp"
 	"quoin.dev/server/internal/cluster/topology"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/server/internal/consensus/readindex"
 	"quoin.dev/server/internal/request/proposal"
-	"quoin.dev/server/internal/request/readindex"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 // versionInterval is how often the leader asks all members for their versions.
@@ -33,7 +33,7 @@ type Manager struct {
 	ID       uint64
 	Config   *config.Config
 	Logger   *zap.Logger
-	Stopper  *stopper.Stopper
+	Stopper  *base.Stopper
 	Node     interface{ Leader() uint64 }
 	Topology topology.View
 	Reads    readindex.Waiter

@@ -5,7 +5,7 @@ import (
 
 	"quoin.dev/api/version"
 
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 // nextVersion returns the version that the cluster should move to, or "" for no change. members holds the server version of each

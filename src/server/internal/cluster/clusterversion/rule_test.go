@@ -3,7 +3,7 @@ package clusterversion
 import (
 	"testing"
 
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 func minors(texts ...string) []*membership.Minor {

@@ -11,9 +11,9 @@ import (
 
 	"quoin.dev/client"
 
-	"quoin.dev/server/bootstrap"
 	"quoin.dev/server/config"
 	"quoin.dev/server/discovery"
+	"quoin.dev/server/internal/cluster/bootstrap"
 )
 
 // maxReportBytes is the default limit of a response from the discovery cluster. It is enough for thousands of members.

@@ -12,9 +12,9 @@ import (
 
 	"quoin.dev/api/version"
 
-	"quoin.dev/server/bootstrap"
 	"quoin.dev/server/config"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/cluster/bootstrap"
+	"quoin.dev/storage/state/membership"
 )
 
 // Finder determines the identity of a member that has no log yet.

@@ -12,12 +12,12 @@ import (
 	"quoin.dev/api/membershippb"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/base/errs"
-	"quoin.dev/server/internal/base/stopper"
-	"quoin.dev/server/internal/legacy"
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/base"
+	"quoin.dev/server/internal/consensus/readindex"
 	"quoin.dev/server/internal/request/proposal"
-	"quoin.dev/server/internal/request/readindex"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/legacy"
+	"quoin.dev/storage/state/membership"
 )
 
 // publishRetryInterval keeps a member from spinning when its proposals fail immediately.
@@ -35,7 +35,7 @@ type Publisher struct {
 	ID, ClusterID uint64
 	Config        *config.Config
 	Logger        *zap.Logger
-	Stopper       *stopper.Stopper
+	Stopper       *base.Stopper
 	Proposer      proposal.Sender
 	Reads         readindex.Waiter
 	Dialect       legacy.Dialect

@@ -23,10 +23,10 @@ import (
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/cluster/peerhttp"
 	"quoin.dev/server/internal/cluster/topology"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/storage/layout"
+	"quoin.dev/storage/state/membership"
 )
 
 // restartWindow is how soon after leaving a quorum a start counts as part of a rolling restart. It allows for a reboot.

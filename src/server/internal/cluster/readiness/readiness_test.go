@@ -15,7 +15,7 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/cluster/topology"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 // network treats a request as the name of its host says.

@@ -8,14 +8,14 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/base/stopper"
+	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/timeouts"
-	"quoin.dev/server/internal/cluster/leadership"
-	"quoin.dev/server/internal/cluster/peerhttp"
 	"quoin.dev/server/internal/cluster/topology"
-	"quoin.dev/server/internal/request/readindex"
-	"quoin.dev/server/membership"
-	"quoin.dev/server/peer"
+	"quoin.dev/server/internal/consensus/leadership"
+	"quoin.dev/server/internal/consensus/peer"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/server/internal/consensus/readindex"
+	"quoin.dev/storage/state/membership"
 )
 
 const (
@@ -33,7 +33,7 @@ type LinkDeps struct {
 	ID         uint64
 	Config     *config.Config
 	Logger     *zap.Logger
-	Stopper    *stopper.Stopper
+	Stopper    *base.Stopper
 	Transport  *peer.Transport
 	Topology   topology.View
 	Reads      readindex.Waiter

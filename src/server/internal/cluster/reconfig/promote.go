@@ -8,10 +8,10 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.uber.org/zap"
 
-	"quoin.dev/server/internal/base/errs"
-	"quoin.dev/server/internal/cluster/leadership"
-	"quoin.dev/server/internal/cluster/peerhttp"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/consensus/leadership"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/storage/state/membership"
 )
 
 const (

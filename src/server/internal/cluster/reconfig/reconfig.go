@@ -12,15 +12,15 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/base/errs"
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/stats"
-	"quoin.dev/server/internal/base/stopper"
-	"quoin.dev/server/internal/cluster/leadership"
-	"quoin.dev/server/internal/cluster/peerhttp"
 	"quoin.dev/server/internal/cluster/topology"
-	"quoin.dev/server/internal/request/readindex"
-	"quoin.dev/server/membership"
-	"quoin.dev/server/raftnode"
+	"quoin.dev/server/internal/consensus/leadership"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/server/internal/consensus/raftnode"
+	"quoin.dev/server/internal/consensus/readindex"
+	"quoin.dev/storage/state/membership"
 )
 
 // ErrUnhealthy means that the connected members with a working disk would not be a quorum after the change.
@@ -34,7 +34,7 @@ type Changer struct {
 	ID         uint64
 	Config     *config.Config
 	Logger     *zap.Logger
-	Stopper    *stopper.Stopper
+	Stopper    *base.Stopper
 	Meter      *stats.Meter
 	Node       *raftnode.Node
 	Topology   topology.View

@@ -8,10 +8,10 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/base/errs"
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/cluster/topology"
-	"quoin.dev/server/internal/disk/store"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/data/store"
+	"quoin.dev/storage/state/membership"
 )
 
 // threeVoters returns the changer of member 1, and since when its peers 2 and 3 have been connected.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 )
 
 // View combines the applied membership with the state of the peer connections.

@@ -22,8 +22,8 @@ import (
 
 	"quoin.dev/pkg/rare"
 
-	"quoin.dev/server/internal/base/stopper"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/base"
+	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
 )
 
@@ -41,7 +41,7 @@ type Node interface {
 // Sender serves the lagging followers of one member. The exported fields are its dependencies.
 type Sender struct {
 	Logger  *zap.Logger
-	Stopper *stopper.Stopper
+	Stopper *base.Stopper
 	Node    Node
 	Log     *raft.MemoryStorage
 	WAL     *wal.WAL

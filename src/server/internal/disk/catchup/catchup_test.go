@@ -15,7 +15,7 @@ import (
 
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/internal/base/stopper"
+	"quoin.dev/server/internal/base"
 	"quoin.dev/storage/wal"
 )
 
@@ -51,7 +51,7 @@ func newLeader(t *testing.T, maxBytes int64) *leader {
 	l := &leader{events: make(chan string, 2*maxSilence)}
 	l.term.Store(term)
 	l.Sender = Sender{
-		Logger: zap.NewNop(), Stopper: stopper.New(), Node: l, Log: raft.NewMemoryStorage(), WAL: log,
+		Logger: zap.NewNop(), Stopper: base.NewStopper(), Node: l, Log: raft.NewMemoryStorage(), WAL: log,
 		Heartbeat: time.Second, InflightBytes: 2 * messageBytes, MaxBytes: func(_, _ uint64) int64 { return maxBytes },
 		SendSnapshot: func(*raftpb.Message) { l.events <- "snapshot" },
 		Send: func(m []*raftpb.Message) {

@@ -11,7 +11,7 @@ import (
 
 	"quoin.dev/api/raftwire"
 
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
 )
 

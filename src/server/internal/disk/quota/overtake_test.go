@@ -9,7 +9,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/internal/base/stopper"
+	"quoin.dev/server/internal/base"
 )
 
 type packedFile int64
@@ -21,7 +21,7 @@ func TestSmallWritesOvertakeLargeOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limitBytes = 100 << 20
 		w, db := NewWithT(t), packedFile(limitBytes)
-		q := New(Options{LimitBytes: limitBytes, Stopper: stopper.New(), Database: func() Database { return db }, Alarmed: func() bool { return false }})
+		q := New(Options{LimitBytes: limitBytes, Stopper: base.NewStopper(), Database: func() Database { return db }, Alarmed: func() bool { return false }})
 		small := &pb.InternalRaftRequest{Put: &pb.PutRequest{Value: make([]byte, 500)}}
 		large := &pb.InternalRaftRequest{Put: &pb.PutRequest{Value: make([]byte, smallBytes+1)}}
 		ctx, cancel := context.WithCancel(t.Context())

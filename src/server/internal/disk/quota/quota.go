@@ -17,9 +17,9 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/internal/base/errs"
-	"quoin.dev/server/internal/base/stopper"
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/base"
+	"quoin.dev/storage/state/apply"
 )
 
 const (
@@ -55,7 +55,7 @@ type Options struct {
 	// Stalled, if not nil, reports whether this member's disk is stalled while its peers' are not. It can free no space then, so all
 	// requests fit. The peers apply them too, and enforce their own quotas. The caller must call Wake when a stall begins.
 	Stalled func() bool
-	Stopper *stopper.Stopper
+	Stopper *base.Stopper
 }
 
 // Demand is what writes have lacked since the last TakeDemand.

@@ -12,9 +12,9 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/internal/base/errs"
-	"quoin.dev/server/internal/base/stopper"
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/base"
+	"quoin.dev/storage/state/apply"
 )
 
 type database struct {
@@ -27,7 +27,7 @@ func (d *database) SizeInUseAhead() int64 { return d.inUse.Load() }
 
 // newQuota returns a quota of 10,000 bytes.
 func newQuota(t *testing.T, size, inUse int64) (*Quota, *database) {
-	d, stop := new(database), stopper.New()
+	d, stop := new(database), base.NewStopper()
 	t.Cleanup(stop.Stop)
 	d.size.Store(size)
 	d.inUse.Store(inUse)

@@ -10,13 +10,13 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/auth"
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/legacy"
+	"quoin.dev/server/internal/consensus/readindex"
 	"quoin.dev/server/internal/request/proposal"
-	"quoin.dev/server/internal/request/readindex"
-	"quoin.dev/server/lease"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/lease"
+	"quoin.dev/storage/state/legacy"
 )
 
 // Credentials are what a client sent with a request.

@@ -16,14 +16,14 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/alarm"
-	"quoin.dev/server/apply"
-	"quoin.dev/server/auth"
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/disk/store"
+	"quoin.dev/server/internal/data/store"
 	"quoin.dev/server/internal/request/proposal"
-	"quoin.dev/server/lease"
-	"quoin.dev/server/membership"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/lease"
+	"quoin.dev/storage/state/membership"
 )
 
 var errInjected = errors.New("injected failure")

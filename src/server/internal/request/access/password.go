@@ -7,8 +7,8 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/auth"
 	"quoin.dev/server/internal/request/proposal"
+	"quoin.dev/storage/state/auth"
 )
 
 // maxLogins bounds the attempts of one login while the password keeps changing.

@@ -11,8 +11,8 @@ import (
 	"quoin.dev/api/authpb"
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/auth"
-	"quoin.dev/server/internal/legacy"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/legacy"
 )
 
 var etcd34 = legacy.Dialect{Cluster: func() string { return legacy.Etcd34 }, EtcdPeers: func() []string { return nil }}

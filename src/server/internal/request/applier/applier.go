@@ -17,17 +17,17 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/stall"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/stats"
-	"quoin.dev/server/internal/base/stopper"
+	"quoin.dev/server/internal/data/store"
 	"quoin.dev/server/internal/disk/quota"
-	"quoin.dev/server/internal/disk/store"
-	"quoin.dev/server/internal/legacy"
 	"quoin.dev/server/internal/request/proposal"
-	"quoin.dev/server/membership"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/snap"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/legacy"
+	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/v2request"
 )
 
@@ -64,7 +64,7 @@ type Deps struct {
 	Config  *config.Config
 	Logger  *zap.Logger
 	Meter   *stats.Meter
-	Stopper *stopper.Stopper
+	Stopper *base.Stopper
 	Node    interface {
 		Synced() uint64
 		Stopped() <-chan struct{}

@@ -18,11 +18,11 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/meter"
 
-	"quoin.dev/server/apply"
+	"quoin.dev/server/internal/data/store"
 	"quoin.dev/server/internal/disk/quota"
-	"quoin.dev/server/internal/disk/store"
 	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/state/apply"
 )
 
 // The state keeps these names. An alias would keep the whole buffer in which the entry arrived.

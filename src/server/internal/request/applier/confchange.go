@@ -4,11 +4,11 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/internal/disk/store"
-	"quoin.dev/server/internal/legacy"
+	"quoin.dev/server/internal/data/store"
 	"quoin.dev/server/internal/request/proposal"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/legacy"
+	"quoin.dev/storage/state/membership"
 )
 
 // Metric labels of applied and of rejected membership changes.

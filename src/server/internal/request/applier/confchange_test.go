@@ -13,9 +13,9 @@ import (
 
 	"quoin.dev/pkg/rare"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/internal/disk/store"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/data/store"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/membership"
 )
 
 // TestReplayRefusesWhatWasRefused makes up a history of membership changes, many of them senseless, and replays it from

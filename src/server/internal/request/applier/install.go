@@ -8,7 +8,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
+	"quoin.dev/storage/state/apply"
 )
 
 // Installing reports whether a snapshot is being installed.

@@ -18,19 +18,19 @@ import (
 	"quoin.dev/api/membershippb"
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/base"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/base/stats"
-	"quoin.dev/server/internal/base/stopper"
+	"quoin.dev/server/internal/consensus/raftnode"
+	"quoin.dev/server/internal/data/store"
+	"quoin.dev/server/internal/data/store/storetest"
 	"quoin.dev/server/internal/disk/quota"
-	"quoin.dev/server/internal/disk/store"
-	"quoin.dev/server/internal/disk/store/storetest"
-	"quoin.dev/server/internal/legacy"
 	"quoin.dev/server/internal/request/proposal"
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/membership"
-	"quoin.dev/server/raftnode"
 	"quoin.dev/storage/snap"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/legacy"
+	"quoin.dev/storage/state/membership"
 )
 
 // loop is an Applier on a real store, with a real proposer whose requests the test applies. It stands in for all other dependencies,
@@ -75,7 +75,7 @@ func newLoop(t *testing.T, options ...func(*store.Store)) *loop {
 	l := &loop{t: t, logs: logs, proposed: make(chan raftnode.Proposal, 1), synced: math.MaxUint64, stopped: make(chan struct{})}
 	d := stubs{l}
 	l.Applier = New(Deps{
-		ID: 1, Config: cfg, Logger: logger, Meter: stats.New(), Stopper: stopper.New(), Store: s, Snaps: snaps,
+		ID: 1, Config: cfg, Logger: logger, Meter: stats.New(), Stopper: base.NewStopper(), Store: s, Snaps: snaps,
 		Quota: quota.New(quota.Options{}), Node: d, WAL: d, Proposer: d, Links: d, Snapshots: d, V2: legacy.V2Warner{Logger: logger},
 		SampledLogger: logger, PeersAllow: func(*apply.State, *pb.InternalRaftRequest) bool { return true },
 		Alarmed:   func(raised bool) { d.record("alarmed %t", raised) },

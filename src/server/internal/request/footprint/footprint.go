@@ -16,11 +16,11 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/internal/disk/quota"
 	"quoin.dev/server/internal/limits/memlimit"
-	"quoin.dev/server/lease"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/lease"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"quoin.dev/server/lease"
+	"quoin.dev/storage/state/lease"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/server/lease"
+	"quoin.dev/storage/state/lease"
 )
 
 // expiredClock returns a clock whose leases have all expired, and their ids in order of expiry.

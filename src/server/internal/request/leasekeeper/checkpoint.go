@@ -8,7 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"quoin.dev/server/lease"
+	"quoin.dev/storage/state/lease"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/server/lease"
+	"quoin.dev/storage/state/lease"
 )
 
 const checkpointFailed = "failed to checkpoint lease TTLs; leases may expire late after a leader change"

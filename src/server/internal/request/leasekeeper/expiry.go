@@ -10,12 +10,12 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/base/errs"
-	"quoin.dev/server/internal/base/sleep"
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/request/proposal"
-	"quoin.dev/server/lease"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/lease"
 )
 
 // A million leases may expire together. Each revocation is a log entry, so they are paced to leave room for client writes.

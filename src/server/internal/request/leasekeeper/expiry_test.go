@@ -10,15 +10,15 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/auth"
 	"quoin.dev/server/config"
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base/applied"
-	"quoin.dev/server/internal/base/errs"
-	"quoin.dev/server/internal/disk/store"
+	"quoin.dev/server/internal/consensus/raftnode"
+	"quoin.dev/server/internal/data/store"
 	"quoin.dev/server/internal/request/proposal"
-	"quoin.dev/server/lease"
-	"quoin.dev/server/raftnode"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/lease"
 )
 
 const revokeFailed = "failed to revoke an expired lease; retrying"

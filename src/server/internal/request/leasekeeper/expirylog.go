@@ -6,7 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"quoin.dev/server/lease"
+	"quoin.dev/storage/state/lease"
 )
 
 // Each kind of expiry may log logBurst lines at once, and one more in each logInterval. The rest are logged at the debug level.

@@ -14,16 +14,16 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/auth"
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/base/stopper"
-	"quoin.dev/server/internal/cluster/leadership"
-	"quoin.dev/server/internal/cluster/peerhttp"
+	"quoin.dev/server/internal/base"
+	"quoin.dev/server/internal/base/health"
+	"quoin.dev/server/internal/consensus/leadership"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/server/internal/consensus/readindex"
 	"quoin.dev/server/internal/request/proposal"
-	"quoin.dev/server/internal/request/readindex"
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/lease"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/lease"
 )
 
 // Node is the part of raftnode.Node that a Keeper uses.
@@ -37,7 +37,7 @@ type Keeper struct {
 	ID      uint64
 	Config  *config.Config
 	Logger  *zap.Logger
-	Stopper *stopper.Stopper
+	Stopper *base.Stopper
 	Node    Node
 	Clock   *lease.Clock
 	Store   interface {

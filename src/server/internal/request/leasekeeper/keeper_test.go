@@ -15,9 +15,9 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/leasepb"
 
-	"quoin.dev/server/internal/cluster/leadership"
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/lease"
+	"quoin.dev/server/internal/base/health"
+	"quoin.dev/server/internal/consensus/leadership"
+	"quoin.dev/storage/state/lease"
 )
 
 func TestLeaderListsLeasesByDeadline(t *testing.T) {

@@ -17,20 +17,20 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/pkg/rare"
-	"quoin.dev/server/apply"
-	"quoin.dev/server/auth"
 	"quoin.dev/server/config"
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/applied"
-	"quoin.dev/server/internal/base/errs"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/base/stats"
-	"quoin.dev/server/internal/base/stopper"
-	"quoin.dev/server/internal/cluster/leadership"
-	"quoin.dev/server/internal/disk/store"
+	"quoin.dev/server/internal/consensus/leadership"
+	"quoin.dev/server/internal/consensus/raftnode"
+	"quoin.dev/server/internal/data/store"
 	"quoin.dev/server/internal/request/proposal"
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/lease"
-	"quoin.dev/server/raftnode"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/lease"
 )
 
 const (
@@ -91,7 +91,7 @@ func startFakeLeader(t *testing.T, configure ...func(*fakeLeader)) *fakeLeader {
 	core, lines := observer.New(zap.InfoLevel)
 	f := &fakeLeader{leaderChanged: make(chan struct{}, 1), lines: lines, readErrors: make(chan error, 1)}
 	k := &Keeper{
-		ID: 1, Config: config.Default(), Logger: zap.New(core), Stopper: stopper.New(), Node: f, Clock: lease.NewClock(), Store: f,
+		ID: 1, Config: config.Default(), Logger: zap.New(core), Stopper: base.NewStopper(), Node: f, Clock: lease.NewClock(), Store: f,
 		Health: health.New(zap.NewNop()), Reads: f, LeaderChanged: f.leaderChanged, Root: func() auth.Identity { return auth.Identity{} },
 		AtLeader: func(ctx context.Context, c leadership.Call) error { return c.Local(ctx) },
 	}

@@ -7,9 +7,9 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/auth"
 	"quoin.dev/server/internal/request/proposal"
-	"quoin.dev/server/lease"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/lease"
 )
 
 // leaderTerm orders the renewals and checkpoints of one term in which this member leads.

@@ -6,9 +6,9 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/auth"
-	"quoin.dev/server/internal/legacy"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/legacy"
 )
 
 // Admit precedes the permission check of a client's request. It rejects a transaction whose reads would fail here while the etcd peers

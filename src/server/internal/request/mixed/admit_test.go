@@ -10,9 +10,9 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/auth"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/state/auth"
 )
 
 func TestAdmitTriesTheReadsOfATransactionThatWrites(t *testing.T) {

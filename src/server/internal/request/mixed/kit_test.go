@@ -14,12 +14,12 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/alarm"
-	"quoin.dev/server/apply"
-	"quoin.dev/server/auth"
-	"quoin.dev/server/internal/legacy"
-	"quoin.dev/server/lease"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/lease"
+	"quoin.dev/storage/state/legacy"
 )
 
 type request = pb.InternalRaftRequest

@@ -11,13 +11,13 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/auth"
-	"quoin.dev/server/internal/base/sleep"
-	"quoin.dev/server/internal/legacy"
+	"quoin.dev/pkg/sleep"
+	"quoin.dev/server/internal/consensus/readindex"
 	"quoin.dev/server/internal/request/proposal"
-	"quoin.dev/server/internal/request/readindex"
-	"quoin.dev/server/membership"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/legacy"
+	"quoin.dev/storage/state/membership"
 )
 
 // Peers applies the rules that depend on the releases of the other members. The exported fields are its dependencies.

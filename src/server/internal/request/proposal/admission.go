@@ -7,9 +7,9 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/internal/base/errs"
-	"quoin.dev/server/peer"
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/consensus/peer"
+	"quoin.dev/storage/state/apply"
 )
 
 // Limits of the requests in flight on one member. Urgent requests may use urgentFactor times as much, so that they get through

@@ -5,9 +5,9 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/auth"
 	"quoin.dev/server/config"
-	"quoin.dev/server/peer"
+	"quoin.dev/server/internal/consensus/peer"
+	"quoin.dev/storage/state/auth"
 )
 
 func TestOneRequestOfAnySizeThatPeersAcceptIsAdmitted(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
-	"quoin.dev/server/raftnode"
+	"quoin.dev/server/internal/consensus/raftnode"
 )
 
 // Raft drops proposals silently when the leader changes, so their callers would wait for the whole request timeout. There are

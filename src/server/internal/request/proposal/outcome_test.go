@@ -12,10 +12,10 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/base/errs"
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/stats"
-	"quoin.dev/server/internal/base/stopper"
-	"quoin.dev/server/raftnode"
+	"quoin.dev/server/internal/consensus/raftnode"
 )
 
 func TestOutcomeAfterALeaderChange(t *testing.T) {
@@ -88,7 +88,7 @@ func TestForwardedRequestsFailEarly(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := NewWithT(t)
 			p := New(Deps{
-				Config: config.Default(), Stopper: stopper.New(), Meter: stats.New(), Node: silentRaft{}, Reads: silentRaft{},
+				Config: config.Default(), Stopper: base.NewStopper(), Meter: stats.New(), Node: silentRaft{}, Reads: silentRaft{},
 				TimeoutError: func(time.Time) error { return errs.ErrTimeout },
 			})
 			defer p.Stopper.Stop()

@@ -17,18 +17,18 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/auth"
 	"quoin.dev/server/config"
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/applied"
-	"quoin.dev/server/internal/base/errs"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/base/stats"
-	"quoin.dev/server/internal/base/stopper"
-	"quoin.dev/server/internal/legacy"
-	"quoin.dev/server/internal/request/readindex"
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/membership"
-	"quoin.dev/server/raftnode"
+	"quoin.dev/server/internal/consensus/raftnode"
+	"quoin.dev/server/internal/consensus/readindex"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/legacy"
+	"quoin.dev/storage/state/membership"
 )
 
 // Errors of a request that was not admitted. It has had no effect.
@@ -58,7 +58,7 @@ type Deps struct {
 
 	Config  *config.Config
 	Logger  *zap.Logger
-	Stopper *stopper.Stopper
+	Stopper *base.Stopper
 	Meter   *stats.Meter
 	Node    Node
 	IDs     *IDs

@@ -16,16 +16,16 @@ import (
 
 	"quoin.dev/pkg/meter"
 
-	"quoin.dev/server/auth"
 	"quoin.dev/server/config"
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/applied"
-	"quoin.dev/server/internal/base/errs"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/base/stats"
-	"quoin.dev/server/internal/base/stopper"
+	"quoin.dev/server/internal/consensus/raftnode"
 	"quoin.dev/server/internal/disk/quota"
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/membership"
-	"quoin.dev/server/raftnode"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/membership"
 )
 
 // recordingRaft keeps what it is given, unless it is set to refuse.
@@ -56,7 +56,7 @@ func (r *recordingRaft) TakeBack(list []raftnode.Proposal) {
 func newProposer() (*Proposer, *recordingRaft) {
 	node := &recordingRaft{proposed: make(chan raftnode.Proposal, 8), takenBack: make(chan raftnode.Proposal, 8)}
 	return New(Deps{
-		Config: config.Default(), Stopper: stopper.New(), Meter: stats.New(), Node: node, IDs: NewIDs(1, time.Now()),
+		Config: config.Default(), Stopper: base.NewStopper(), Meter: stats.New(), Node: node, IDs: NewIDs(1, time.Now()),
 		Applied: new(applied.Index), Health: health.New(zap.NewNop()), Logger: zap.NewNop(), Reads: node,
 		CheckQuota:   func(*pb.InternalRaftRequest) error { return nil },
 		AwaitDisk:    func(context.Context, int64) error { return nil },

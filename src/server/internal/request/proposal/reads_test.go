@@ -9,14 +9,14 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/base"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/base/stats"
-	"quoin.dev/server/internal/base/stopper"
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/raftnode"
+	"quoin.dev/server/internal/consensus/raftnode"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/state/apply"
 )
 
 // deferredReads returns an outcome whose reads pin a store, and a function that panics once they are released.
@@ -55,7 +55,7 @@ func TestReadsThatNobodyReceivesAreReleased(t *testing.T) {
 			request.w.leave()
 		},
 	} {
-		p := New(Deps{Config: config.Default(), Stopper: stopper.New(), Meter: stats.New(), Node: silentRaft{}})
+		p := New(Deps{Config: config.Default(), Stopper: base.NewStopper(), Meter: stats.New(), Node: silentRaft{}})
 		request, err := p.send(7, raftnode.Proposal{}, true)
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Expect(p.Take(7).DefersReads()).To(BeTrue())

@@ -7,10 +7,10 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/internal/base/errs"
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/consensus/raftnode"
 	"quoin.dev/server/internal/disk/quota"
-	"quoin.dev/server/raftnode"
+	"quoin.dev/storage/state/apply"
 )
 
 // A compaction claim must pass while NOSPACE is raised. But etcd and older quoin members reject every put then, and a member that

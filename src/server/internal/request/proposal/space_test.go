@@ -9,7 +9,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
+	"quoin.dev/storage/state/apply"
 )
 
 func TestOversizedRequestDoesNotWaitForSpace(t *testing.T) {

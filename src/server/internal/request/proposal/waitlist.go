@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/membership"
-	"quoin.dev/server/raftnode"
+	"quoin.dev/server/internal/consensus/raftnode"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/membership"
 )
 
 // waitShards spreads the waiters over several locks. It is a power of two.

@@ -8,8 +8,8 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/base/stopper"
-	"quoin.dev/server/internal/safety/health"
+	"quoin.dev/server/internal/base"
+	"quoin.dev/server/internal/base/health"
 )
 
 // leaveElections is how long a member cannot serve before it tells its clients to leave, in election timeouts. It is long enough
@@ -20,7 +20,7 @@ const leaveElections = 8
 type Deps struct {
 	Config  *config.Config
 	Logger  *zap.Logger
-	Stopper *stopper.Stopper
+	Stopper *base.Stopper
 	Health  *health.State
 	Node    interface{ Term() uint64 }
 	Reads   interface {

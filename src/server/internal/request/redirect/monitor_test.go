@@ -13,8 +13,8 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/base/stopper"
-	"quoin.dev/server/internal/safety/health"
+	"quoin.dev/server/internal/base"
+	"quoin.dev/server/internal/base/health"
 )
 
 // situation is the state of a fake member. The zero value is a healthy one.
@@ -39,7 +39,7 @@ type fakeMember struct {
 func newFake(t *testing.T) *fakeMember {
 	f := &fakeMember{changed: make(chan struct{})}
 	f.Monitor = NewMonitor(Deps{
-		Config: config.Default(), Logger: zap.NewNop(), Stopper: stopper.New(), Health: health.New(zap.NewNop()), Node: f, Reads: f,
+		Config: config.Default(), Logger: zap.NewNop(), Stopper: base.NewStopper(), Health: health.New(zap.NewNop()), Node: f, Reads: f,
 		Leaderless: f.leaderless, PeerKeepsUp: func(time.Time) bool { return !f.get().slowPeers },
 		Others: func() []uint64 { return map[bool][]uint64{false: {2, 3}}[f.get().alone] },
 	})

@@ -17,9 +17,9 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/input"
 
-	"quoin.dev/server/auth"
-	"quoin.dev/server/internal/base/sleep"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/server/internal/request/access"
+	"quoin.dev/storage/state/auth"
 )
 
 const (

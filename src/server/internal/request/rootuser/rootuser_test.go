@@ -22,12 +22,12 @@ import (
 	"quoin.dev/api/authpb"
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/apply"
-	"quoin.dev/server/auth"
-	"quoin.dev/server/auth/token"
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/request/access"
+	"quoin.dev/server/token"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/auth"
 )
 
 const (

@@ -18,12 +18,12 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/base/timeouts"
-	"quoin.dev/server/internal/cluster/leadership"
-	"quoin.dev/server/internal/cluster/peerhttp"
 	"quoin.dev/server/internal/cluster/topology"
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/consensus/leadership"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/storage/state/membership"
 )
 
 // ErrOtherCluster means that there is no leader and that voters belong to another cluster.

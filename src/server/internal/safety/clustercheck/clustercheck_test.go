@@ -18,12 +18,12 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/cluster/leadership"
-	"quoin.dev/server/internal/cluster/peerhttp"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/cluster/topology"
-	"quoin.dev/server/internal/disk/store"
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/consensus/leadership"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/server/internal/data/store"
+	"quoin.dev/storage/state/membership"
 )
 
 // peer is how another member behaves.

@@ -10,8 +10,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/base/health"
+	"quoin.dev/storage/state/membership"
 )
 
 // Reasons why this member serves no keys. Their texts, and those of the notes below, must stay: quoinctl matches them.

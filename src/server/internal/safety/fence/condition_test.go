@@ -9,9 +9,9 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/internal/safety/lineage"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/base/health"
+	"quoin.dev/server/internal/data/lineage"
+	"quoin.dev/storage/state/membership"
 )
 
 func TestConditionNamesThePeersAndTheCause(t *testing.T) {

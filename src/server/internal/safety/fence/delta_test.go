@@ -10,7 +10,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/server/internal/cluster/peerhttp"
+	"quoin.dev/server/internal/consensus/peerhttp"
 )
 
 func TestDeltaRestoresTheReportOrFails(t *testing.T) {

@@ -13,11 +13,11 @@ import (
 
 	"go.etcd.io/raft/v3"
 
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/base/timeouts"
-	"quoin.dev/server/internal/cluster/peerhttp"
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/internal/safety/lineage"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/server/internal/data/lineage"
+	"quoin.dev/storage/state/membership"
 )
 
 const (

@@ -21,11 +21,11 @@ import (
 
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/internal/base/errs"
-	"quoin.dev/server/internal/cluster/peerhttp"
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/internal/safety/lineage"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/base/health"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/server/internal/data/lineage"
+	"quoin.dev/storage/state/membership"
 )
 
 // hosts maps the host of a peer URL to its server. Other hosts refuse connections.

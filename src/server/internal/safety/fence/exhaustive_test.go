@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"testing"
 
-	"quoin.dev/server/internal/safety/lineage"
+	"quoin.dev/server/internal/data/lineage"
 )
 
 // TestAllOrders checks the rules of docs/guarantees.md on every sequence of up to QUOIN_FENCE_STEPS steps (default 1; 3 at night),

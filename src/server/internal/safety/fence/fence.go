@@ -27,14 +27,14 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/applied"
-	"quoin.dev/server/internal/base/errs"
-	"quoin.dev/server/internal/base/stopper"
-	"quoin.dev/server/internal/cluster/peerhttp"
-	"quoin.dev/server/internal/request/readindex"
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/internal/safety/lineage"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/base/health"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/server/internal/consensus/readindex"
+	"quoin.dev/server/internal/data/lineage"
+	"quoin.dev/storage/state/membership"
 )
 
 // Options are the settings of a Fence.
@@ -55,7 +55,7 @@ type Options struct {
 // Deps are the dependencies of a Fence.
 type Deps struct {
 	Logger  *zap.Logger
-	Stopper *stopper.Stopper
+	Stopper *base.Stopper
 	Health  *health.State
 	Peers   peerhttp.Client
 	Applied *applied.Index

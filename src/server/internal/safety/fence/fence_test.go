@@ -22,14 +22,14 @@ import (
 
 	"quoin.dev/pkg/vfs"
 
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/applied"
-	"quoin.dev/server/internal/base/errs"
-	"quoin.dev/server/internal/base/stopper"
-	"quoin.dev/server/internal/cluster/peerhttp"
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/internal/safety/lineage"
-	"quoin.dev/server/membership"
-	"quoin.dev/server/raftnode"
+	"quoin.dev/server/internal/base/health"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/server/internal/consensus/raftnode"
+	"quoin.dev/server/internal/data/lineage"
+	"quoin.dev/storage/state/membership"
 )
 
 // member is a Fence without a network or a raft core. Tests carry its reports and play raft's part.
@@ -97,7 +97,7 @@ func start(t *testing.T, id uint64, disk *vfs.Mem, terms ...uint64) *member {
 	m.Fence, err = Open(Options{AutoRejoin: true, RequestTimeout: time.Minute}, data)
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
 	m.Deps = Deps{
-		Logger: zap.New(core), Stopper: stopper.New(), Applied: new(applied.Index), Node: m,
+		Logger: zap.New(core), Stopper: base.NewStopper(), Applied: new(applied.Index), Node: m,
 		Members: func() []membership.Member { return five }, IsPeer: func(uint64) bool { return true },
 		Backlogged: func() bool { return false }, Health: health.New(zap.NewNop()), OnFatal: func(err error) { t.Error(err) },
 	}

@@ -8,7 +8,7 @@ import (
 	"hash/maphash"
 	"slices"
 
-	"quoin.dev/server/internal/safety/lineage"
+	"quoin.dev/server/internal/data/lineage"
 )
 
 // fingerprint identifies a state of the model. Two states have the same one if they differ only in the order of the members, in

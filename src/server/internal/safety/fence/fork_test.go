@@ -7,7 +7,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/server/internal/safety/lineage"
+	"quoin.dev/server/internal/data/lineage"
 )
 
 // Members 1 to 3 are rolled back and serve. Member 5 has the later history. Member 4 has been down since before the copies, and meets

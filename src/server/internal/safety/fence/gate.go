@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"quoin.dev/server/internal/base/errs"
-	"quoin.dev/server/internal/cluster/peerhttp"
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/consensus/peerhttp"
 )
 
 // admitTimeout is how long a connection waits for the exchange of reports that decides about it. The exchange continues, and a

@@ -5,7 +5,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/server/internal/safety/lineage"
+	"quoin.dev/server/internal/data/lineage"
 )
 
 func TestConnectionWaitsForTheVerdict(t *testing.T) {

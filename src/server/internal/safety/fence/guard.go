@@ -5,9 +5,9 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/internal/safety/lineage"
-	"quoin.dev/server/raftnode"
+	"quoin.dev/server/internal/base/health"
+	"quoin.dev/server/internal/consensus/raftnode"
+	"quoin.dev/server/internal/data/lineage"
 )
 
 // Role implements raftnode.Guard.

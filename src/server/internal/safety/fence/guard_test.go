@@ -8,9 +8,9 @@ import (
 	. "github.com/onsi/gomega"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/internal/safety/lineage"
-	"quoin.dev/server/raftnode"
+	"quoin.dev/server/internal/base/health"
+	"quoin.dev/server/internal/consensus/raftnode"
+	"quoin.dev/server/internal/data/lineage"
 )
 
 // The member is in term 3, and its log ends at index 2 of term 2. Member 2 has the same log, and sends each kind of message.

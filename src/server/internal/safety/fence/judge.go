@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"quoin.dev/server/internal/safety/lineage"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/data/lineage"
+	"quoin.dev/storage/state/membership"
 )
 
 // The functions in this file are pure: they change nothing, and read no clock. An error that one returns is the reason

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"quoin.dev/server/internal/base/transcript"
-	"quoin.dev/server/internal/safety/lineage"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/data/lineage"
+	"quoin.dev/storage/state/membership"
 )
 
 // TestVerdicts asks the question that each file in testdata is named after. A line of input describes one of:

@@ -15,10 +15,10 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/server/internal/base/applied"
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/internal/safety/lineage"
-	"quoin.dev/server/membership"
-	"quoin.dev/server/raftnode"
+	"quoin.dev/server/internal/base/health"
+	"quoin.dev/server/internal/consensus/raftnode"
+	"quoin.dev/server/internal/data/lineage"
+	"quoin.dev/storage/state/membership"
 )
 
 // The model runs up to five real fences around a minimal raft, in which an election or a round of replication is one step. It has one

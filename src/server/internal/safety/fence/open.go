@@ -10,7 +10,7 @@ import (
 
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/internal/safety/lineage"
+	"quoin.dev/server/internal/data/lineage"
 )
 
 // Data describes the data directory that was just opened.

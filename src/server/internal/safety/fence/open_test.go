@@ -11,8 +11,8 @@ import (
 
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/internal/base/errs"
-	"quoin.dev/server/internal/safety/lineage"
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/data/lineage"
 )
 
 func open(t *testing.T, o Options, data Data) *Fence {

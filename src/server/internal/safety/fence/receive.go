@@ -6,9 +6,9 @@ import (
 
 	"go.uber.org/zap"
 
-	"quoin.dev/server/internal/cluster/peerhttp"
-	"quoin.dev/server/internal/safety/lineage"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/server/internal/data/lineage"
+	"quoin.dev/storage/state/membership"
 )
 
 // receive asks the questions of judge.go about a report, and acts on each verdict. Each question sees the effects of

@@ -9,9 +9,9 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/server/internal/cluster/peerhttp"
-	"quoin.dev/server/internal/safety/lineage"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/server/internal/data/lineage"
+	"quoin.dev/storage/state/membership"
 )
 
 // Member m is connected to members 2 and 3, and to member 4, which runs etcd. Then a report of member 2 arrives.

@@ -11,9 +11,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
-	"quoin.dev/server/internal/base/errs"
-	"quoin.dev/server/internal/safety/lineage"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/data/lineage"
+	"quoin.dev/storage/state/membership"
 )
 
 // A lost member may have voted in terms that it no longer knows, and leaders may rely on entries that it no longer has. It rejoins

@@ -10,10 +10,10 @@ import (
 	. "github.com/onsi/gomega"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"quoin.dev/server/internal/base/errs"
-	"quoin.dev/server/internal/safety/lineage"
-	"quoin.dev/server/membership"
-	"quoin.dev/server/raftnode"
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/consensus/raftnode"
+	"quoin.dev/server/internal/data/lineage"
+	"quoin.dev/storage/state/membership"
 )
 
 // rejoiner returns a lost member 5 with the given log, and three of its four peers. The first one leads term 2, which ends at index 4.

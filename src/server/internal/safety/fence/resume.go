@@ -6,8 +6,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"quoin.dev/server/internal/safety/lineage"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/data/lineage"
+	"quoin.dev/storage/state/membership"
 )
 
 // Volumes that were saved one after another look rolled back to each other, and leave no quorum to rejoin. But once every voter

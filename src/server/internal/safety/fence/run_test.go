@@ -15,11 +15,11 @@ import (
 
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/internal/cluster/peerhttp"
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/internal/safety/lineage"
-	"quoin.dev/server/membership"
-	"quoin.dev/server/raftnode"
+	"quoin.dev/server/internal/base/health"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/server/internal/consensus/raftnode"
+	"quoin.dev/server/internal/data/lineage"
+	"quoin.dev/storage/state/membership"
 )
 
 // run calls Run until the test ends.

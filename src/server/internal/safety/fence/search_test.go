@@ -9,8 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"quoin.dev/server/internal/safety/lineage"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/data/lineage"
+	"quoin.dev/storage/state/membership"
 )
 
 // A step cuts off any minority or none, and then does nothing, writes, restarts a member, or elects one once or many times. Reports

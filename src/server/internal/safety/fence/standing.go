@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"quoin.dev/server/internal/safety/lineage"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/data/lineage"
+	"quoin.dev/storage/state/membership"
 )
 
 // Standing returns what comparisons have shown about this member's data.

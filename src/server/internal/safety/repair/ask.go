@@ -12,7 +12,7 @@ import (
 	"strings"
 	"sync"
 
-	"quoin.dev/server/internal/cluster/peerhttp"
+	"quoin.dev/server/internal/consensus/peerhttp"
 )
 
 // reply is what came back from one URL.

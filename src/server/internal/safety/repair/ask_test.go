@@ -17,8 +17,8 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/server/internal/cluster/peerhttp"
-	"quoin.dev/server/internal/disk/datadir"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/server/internal/data/datadir"
 )
 
 // network routes requests to handlers by peer URL. Any other URL refuses connections.

@@ -17,7 +17,7 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/internal/disk/datadir"
+	"quoin.dev/server/internal/data/datadir"
 )
 
 // maxBadCopies is how often a database may arrive damaged. The sender verifies what it sends, so the fault is probably here.

@@ -25,8 +25,8 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/internal/disk/datadir"
-	"quoin.dev/server/internal/disk/store"
+	"quoin.dev/server/internal/data/datadir"
+	"quoin.dev/server/internal/data/store"
 	"quoin.dev/storage/backend"
 )
 

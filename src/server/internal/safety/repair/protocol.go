@@ -7,8 +7,8 @@ import (
 	"io"
 	"time"
 
-	"quoin.dev/server/internal/safety/lineage"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/data/lineage"
+	"quoin.dev/storage/state/membership"
 )
 
 // Both calls post a request. Status 503 means "not now", and 425 that the peer is behind. 409 means that it can never help, and 410

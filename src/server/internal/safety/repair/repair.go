@@ -15,10 +15,10 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/internal/base/sleep"
-	"quoin.dev/server/internal/disk/datadir"
-	"quoin.dev/server/internal/disk/store"
-	"quoin.dev/server/internal/safety/aside"
+	"quoin.dev/pkg/sleep"
+	"quoin.dev/server/internal/data/aside"
+	"quoin.dev/server/internal/data/datadir"
+	"quoin.dev/server/internal/data/store"
 	"quoin.dev/storage/wal"
 )
 

@@ -23,13 +23,13 @@ import (
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/disk/datadir"
-	"quoin.dev/server/internal/disk/store/storetest"
-	"quoin.dev/server/internal/safety/aside"
-	"quoin.dev/server/internal/safety/lineage"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/data/aside"
+	"quoin.dev/server/internal/data/datadir"
+	"quoin.dev/server/internal/data/lineage"
+	"quoin.dev/server/internal/data/store/storetest"
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/roster"
+	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
 )
 

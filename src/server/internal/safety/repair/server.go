@@ -18,10 +18,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"quoin.dev/server/internal/base/applied"
-	"quoin.dev/server/internal/cluster/peerhttp"
-	"quoin.dev/server/internal/request/readindex"
-	"quoin.dev/server/internal/safety/lineage"
-	"quoin.dev/server/membership"
+	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/server/internal/consensus/readindex"
+	"quoin.dev/server/internal/data/lineage"
+	"quoin.dev/storage/state/membership"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	"quoin.dev/pkg/damage"
 
-	"quoin.dev/server/internal/safety/aside"
+	"quoin.dev/server/internal/data/aside"
 )
 
 // Phase is the step that a repair is at.

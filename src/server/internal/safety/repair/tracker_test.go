@@ -9,7 +9,7 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/internal/safety/aside"
+	"quoin.dev/server/internal/data/aside"
 )
 
 func TestTrackerFollowsARepairOfTheWAL(t *testing.T) {

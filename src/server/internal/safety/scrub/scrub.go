@@ -13,7 +13,7 @@ import (
 
 	"quoin.dev/pkg/damage"
 
-	"quoin.dev/server/internal/base/sleep"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/server/internal/safety/repair"
 	"quoin.dev/storage/wal"
 )

@@ -9,17 +9,17 @@ import (
 
 	"go.uber.org/zap"
 
-	"quoin.dev/server/corrupt"
-	"quoin.dev/server/internal/base/errs"
-	"quoin.dev/server/internal/base/stopper"
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/internal/safety/lineage"
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/base"
+	"quoin.dev/server/internal/base/health"
+	"quoin.dev/server/internal/data/lineage"
+	"quoin.dev/server/internal/safety/compare"
 )
 
 // Deps are the dependencies of a Keeper.
 type Deps struct {
 	Logger  *zap.Logger
-	Stopper *stopper.Stopper
+	Stopper *base.Stopper
 	Health  *health.State
 	// Store returns once a standing is on disk.
 	Store func(lineage.Standing)
@@ -66,7 +66,7 @@ func (k *Keeper) Start(alarmed bool) {
 	if alarmed {
 		k.Send(Raise)
 	}
-	k.send(begin, fmt.Errorf("%w: it differed from a peer's before the restart. Start the members that are down", corrupt.ErrUnconfirmed))
+	k.send(begin, fmt.Errorf("%w: it differed from a peer's before the restart. Start the members that are down", compare.ErrUnconfirmed))
 }
 
 // Send handles an event, and returns once its effects are on disk.

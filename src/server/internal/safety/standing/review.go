@@ -8,8 +8,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"quoin.dev/server/corrupt"
-	"quoin.dev/server/internal/base/errs"
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/safety/compare"
 )
 
 // ReviewInterval is how often a member that is not sound checks whether it can be confirmed or repaired now.
@@ -64,7 +64,7 @@ func (k *Keeper) review(ctx context.Context, binding bool) (result error, repair
 		return ctx.Err(), false
 	}
 	if e == Dispute {
-		k.send(e, fmt.Errorf("%w: %w", corrupt.ErrUnconfirmed, err))
+		k.send(e, fmt.Errorf("%w: %w", compare.ErrUnconfirmed, err))
 		return err, false
 	}
 	k.Send(e)
@@ -91,7 +91,7 @@ func (k *Keeper) compare(ctx context.Context, binding bool) (Event, error) {
 	for checked := false; ; {
 		k.Send(begin)
 		err := k.Compare(ctx)
-		switch outvoted := errors.Is(err, corrupt.ErrOutvoted); {
+		switch outvoted := errors.Is(err, compare.ErrOutvoted); {
 		case err == nil:
 			return confirm, nil
 		case !errors.Is(err, errs.ErrDiffers):
@@ -109,7 +109,7 @@ func (k *Keeper) compare(ctx context.Context, binding bool) (Event, error) {
 			k.Send(Suspect)
 			continue
 		}
-		k.Undecided(fmt.Errorf("%w: it differs from members that rejected a request which etcd may have acknowledged", corrupt.ErrUnconfirmed), true)
+		k.Undecided(fmt.Errorf("%w: it differs from members that rejected a request which etcd may have acknowledged", compare.ErrUnconfirmed), true)
 		if !k.Stopper.Sleep(k.Pause) {
 			return Dispute, err
 		}

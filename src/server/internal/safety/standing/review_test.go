@@ -12,11 +12,11 @@ import (
 	. "github.com/onsi/gomega"
 	"go.uber.org/zap"
 
-	"quoin.dev/server/corrupt"
-	"quoin.dev/server/internal/base/errs"
-	"quoin.dev/server/internal/base/stopper"
-	"quoin.dev/server/internal/safety/health"
-	"quoin.dev/server/internal/safety/lineage"
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/base"
+	"quoin.dev/server/internal/base/health"
+	"quoin.dev/server/internal/data/lineage"
+	"quoin.dev/server/internal/safety/compare"
 )
 
 // TestReviews runs a Keeper for ten minutes. It is confirmed at startup, and then suspected. Each letter of results is one comparison:
@@ -46,7 +46,7 @@ func TestReviews(t *testing.T) {
 			var stored lineage.Standing
 			repaired := false
 			k = New(Deps{
-				Logger: zap.NewNop(), Stopper: stopper.New(), Health: health.New(zap.NewNop()), Pause: time.Second,
+				Logger: zap.NewNop(), Stopper: base.NewStopper(), Health: health.New(zap.NewNop()), Pause: time.Second,
 				Store:        func(s lineage.Standing) { stored = s },
 				PeerContests: func() bool { return c.contests },
 				Repair:       func() error { repaired = true; return errs.ErrDiffers },
@@ -63,7 +63,7 @@ func TestReviews(t *testing.T) {
 					if letter == 's' {
 						k.Send(Suspect)
 					}
-					return map[byte]error{'n': errs.ErrDiffers, 'o': corrupt.ErrOutvoted}[letter]
+					return map[byte]error{'n': errs.ErrDiffers, 'o': compare.ErrOutvoted}[letter]
 				},
 			}, Repair, lineage.Standing{})
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
@@ -108,7 +108,7 @@ func TestFailedComparisonIsADispute(t *testing.T) {
 		go f.Run(t.Context(), closed())
 		w.Expect(f.First(t.Context())).To(MatchError(io.EOF))
 		w.Expect(f.State().Status).To(Equal(Disputed))
-		w.Expect(f.Health.Reason(health.Disputed)).To(And(MatchError(corrupt.ErrUnconfirmed), MatchError(io.EOF)))
+		w.Expect(f.Health.Reason(health.Disputed)).To(And(MatchError(compare.ErrUnconfirmed), MatchError(io.EOF)))
 	})
 }
 
@@ -128,7 +128,7 @@ func TestOutvotedMemberStopsServingBeforeTheSecondComparison(t *testing.T) {
 	for _, obstacle := range []error{nil, io.EOF} {
 		w, f := NewWithT(t), newFixture(lineage.Standing{})
 		var statuses []Status
-		f.Compare = func(context.Context) error { statuses = append(statuses, f.State().Status); return corrupt.ErrOutvoted }
+		f.Compare = func(context.Context) error { statuses = append(statuses, f.State().Status); return compare.ErrOutvoted }
 		f.Obstacle, f.Repair = func() error { return obstacle }, func() error { return nil }
 		_, repairs := f.review(t.Context(), true)
 		w.Expect(statuses).To(Equal([]Status{Sound, Suspected}))
@@ -141,10 +141,10 @@ func TestContestingMajorityIsComparedAfterEachPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, f, comparisons := NewWithT(t), newFixture(lineage.Standing{}), 0
 		f.PeerContests = func() bool { return true }
-		f.Compare = func(context.Context) error { comparisons++; return corrupt.ErrOutvoted }
+		f.Compare = func(context.Context) error { comparisons++; return compare.ErrOutvoted }
 		time.AfterFunc(f.Pause*5/2, f.Stopper.Stop)
 		result, _ := f.review(t.Context(), true)
-		w.Expect(result).To(MatchError(corrupt.ErrOutvoted))
+		w.Expect(result).To(MatchError(compare.ErrOutvoted))
 		w.Expect(comparisons).To(Equal(3))
 		w.Expect(f.State().Status).To(Equal(Disputed))
 		w.Expect(f.logs.All()[0].ContextMap()["error"]).To(ContainSubstring("a request which etcd may have acknowledged"))

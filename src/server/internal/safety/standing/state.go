@@ -2,7 +2,7 @@
 // and the stored lineage.Standing follow from the state. corrupt/README.md has the design.
 package standing
 
-import "quoin.dev/server/internal/safety/lineage"
+import "quoin.dev/server/internal/data/lineage"
 
 // Status is what the member knows about its data.
 type Status uint8

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"quoin.dev/server/internal/safety/lineage"
+	"quoin.dev/server/internal/data/lineage"
 )
 
 // history is a State, and a reference model of what the past events imply.
