@@ -13,7 +13,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/quoin/e2e/cluster"
-	"quoin.dev/server/discovery/dnstest"
+	"quoin.dev/server/nettest"
 )
 
 // refusedAtOnce starts a member that must end by itself, with one clear line and without a directory.
@@ -72,7 +72,7 @@ var _ = Describe("members that find each other", func() {
 			Expect(err).NotTo(HaveOccurred())
 			records = append(records, net.SRV{Target: "host" + port + ".quoin.test", Port: uint16(number)})
 		}
-		zone := dnstest.Zone{SRV: map[string][]net.SRV{"_etcd-server-e2e._tcp.quoin.test": records}, Host: map[string]string{}}
+		zone := nettest.Zone{SRV: map[string][]net.SRV{"_etcd-server-e2e._tcp.quoin.test": records}, Host: map[string]string{}}
 		for i, m := range c.Members {
 			zone.Host[records[i].Target] = "127.0.0.1"
 			m.Discovery = []string{"--discovery-srv=quoin.test", "--discovery-srv-name=e2e",
@@ -96,17 +96,17 @@ var _ = Describe("members that find each other", func() {
 })
 
 // servers are the name servers that run, by their address.
-var servers = map[string]*dnstest.Server{}
+var servers = map[string]*nettest.DNSServer{}
 
 // askingAt returns a wrapper for members that ask a name server of the test instead of that of the system. The member has a
 // view of the file system of its own for that, which only root can give it.
-func askingAt(address string, zone dnstest.Zone) []string {
+func askingAt(address string, zone nettest.Zone) []string {
 	GinkgoHelper()
 	if os.Geteuid() != 0 || exec.Command("unshare", "-m", "true").Run() != nil {
 		Skip("needs root and unshare(1), to show members another /etc/resolv.conf")
 	}
 	if servers[address] == nil {
-		server, err := dnstest.Listen(net.JoinHostPort(address, "53"), zone)
+		server, err := nettest.ListenDNS(net.JoinHostPort(address, "53"), zone)
 		if err != nil {
 			Skip("the port of a name server can not be had: " + err.Error())
 		}

@@ -10,7 +10,6 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/pkg/testkit"
-	"quoin.dev/pkg/testport"
 	"quoin.dev/quoin/internal/launch"
 	"quoin.dev/server/config"
 	"quoin.dev/server/embed"
@@ -94,5 +93,5 @@ func (m *testMember) stop() {
 // unreachableTarget returns a target on whose port no process listens.
 func unreachableTarget(t *testing.T) Target {
 	t.Helper()
-	return Target{Name: "nobody", Endpoint: testport.Unused(t)}
+	return Target{Name: "nobody", Endpoint: testkit.UnusedAddr(t)}
 }

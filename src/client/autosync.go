@@ -15,7 +15,6 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client/internal/balance"
-	"quoin.dev/client/internal/endpoint"
 )
 
 // syncTimeout bounds one request of an automatic synchronisation of the endpoints.
@@ -93,7 +92,7 @@ func (c *Client) checkClusterID(ctx context.Context, ep string, cluster uint64) 
 	if err != nil {
 		return err
 	}
-	to := balance.NewEndpoints([]endpoint.Endpoint{e})
+	to := balance.NewEndpoints([]balance.Endpoint{e})
 	conn, err := c.connect(to)
 	if err != nil {
 		return err

@@ -13,7 +13,6 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
 	"quoin.dev/pkg/testkit"
-	"quoin.dev/pkg/testport"
 )
 
 func (m *member) advertise(urls ...string) {
@@ -26,7 +25,7 @@ func (m *member) advertise(urls ...string) {
 func TestAutoSyncKeepsTheClusterInReach(t *testing.T) {
 	core, logs := observer.New(zap.InfoLevel)
 	m := start(t, &member{}, listen(t))
-	unreachable := testport.Unused(t)
+	unreachable := testkit.UnusedAddr(t)
 	m.advertise("http://" + unreachable)
 	c := open(t, client.Config{AutoSyncInterval: time.Millisecond, Logger: zap.New(core)}, m)
 	if _, err := c.Put(within(t), "k", "v"); err != nil {

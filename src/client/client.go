@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc"
 
 	"quoin.dev/client/internal/balance"
-	"quoin.dev/client/internal/endpoint"
 )
 
 // Client is a connection to a cluster.
@@ -48,7 +47,7 @@ type Client struct {
 // or to check versions (Config.RejectOldCluster). It logs and skips invalid endpoints, and fails if none is valid.
 func New(cfg Config) (*Client, error) {
 	c := &Client{Username: cfg.Username, Password: cfg.Password, Token: cfg.Token, cfg: cfg, creds: newRPCCredentials(cfg.Token)}
-	var list []endpoint.Endpoint
+	var list []balance.Endpoint
 	var invalid []error
 	for _, text := range cfg.Endpoints {
 		if text = strings.TrimSpace(text); text == "" {
@@ -197,5 +196,5 @@ func (c *Client) Dial(ep string) (*grpc.ClientConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.connect(balance.NewEndpoints([]endpoint.Endpoint{e}))
+	return c.connect(balance.NewEndpoints([]balance.Endpoint{e}))
 }

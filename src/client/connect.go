@@ -19,23 +19,22 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client/internal/balance"
-	"quoin.dev/client/internal/endpoint"
 	"quoin.dev/pkg/vtcodec"
 )
 
 // parse parses an endpoint. If its scheme does not decide on TLS, the Config does.
-func (c *Client) parse(text string) (endpoint.Endpoint, error) {
-	e, err := endpoint.Parse(text)
+func (c *Client) parse(text string) (balance.Endpoint, error) {
+	e, err := balance.ParseEndpoint(text)
 	if err == nil && len(c.cfg.DialOptions) == 0 { // a custom dialer may accept hosts without ports
 		err = e.CheckPort()
 	}
 	if err != nil {
 		return e, fmt.Errorf("etcdclient: %w", err)
 	}
-	if e.Security == endpoint.AsConfigured {
-		e.Security = endpoint.Plain
+	if e.Security == balance.AsConfigured {
+		e.Security = balance.Plain
 		if c.cfg.TLS != nil || c.cfg.GetTLS != nil {
-			e.Security = endpoint.TLS
+			e.Security = balance.TLS
 		}
 	}
 	return e, nil

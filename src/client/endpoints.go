@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"quoin.dev/client/internal/endpoint"
+	"quoin.dev/client/internal/balance"
 )
 
 // Endpoints returns the endpoints in use.
@@ -32,7 +32,7 @@ func (c *Client) SetEndpoints(eps ...string) {
 // useEndpoints switches to the valid endpoints in eps and returns them.
 func (c *Client) useEndpoints(eps []string) []string {
 	good := make([]string, 0, len(eps))
-	list := make([]endpoint.Endpoint, 0, len(eps))
+	list := make([]balance.Endpoint, 0, len(eps))
 	for _, ep := range eps {
 		e, err := c.parse(ep)
 		if err != nil {

@@ -10,7 +10,6 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client/internal/balance"
-	"quoin.dev/client/internal/endpoint"
 )
 
 // errMoved ends a call whose member is paused or partitioned. It has the code of a broken connection, so reads are retried and streams
@@ -21,7 +20,7 @@ var errMoved = status.Error(codes.Unavailable, "etcdclient: the member is not re
 const electionObserve = "/v3electionpb.Election/Observe"
 
 // noteUnresponsive logs that the balancer has abandoned a member, or uses it again.
-func (c *Client) noteUnresponsive(e endpoint.Endpoint, began bool) {
+func (c *Client) noteUnresponsive(e balance.Endpoint, began bool) {
 	if began {
 		c.lg.Warn("member is not responding or has no quorum; using the other members", zap.Stringer("endpoint", e))
 	} else {

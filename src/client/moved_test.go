@@ -7,7 +7,6 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/pkg/testkit"
-	"quoin.dev/pkg/testport"
 )
 
 // A member that was removed from its cluster may run on, cut off from the others: it tells of nothing more, and its connection
@@ -32,7 +31,7 @@ func TestWatchLeavesARemovedEndpoint(t *testing.T) {
 // While the endpoints that are left cannot be reached, a watch stays where it is.
 func TestWatchStaysWhileNoOtherEndpointIsReached(t *testing.T) {
 	m, c, d, ch := watchOne(t, client.Config{})
-	address := testport.Unused(t)
+	address := testkit.UnusedAddr(t)
 	c.SetEndpoints(address)
 	testkit.WaitFor(t, "the new endpoint is tried", func() bool { return c.Unreachable() != nil })
 	d.say(t, told(0, 8))

@@ -12,7 +12,6 @@ import (
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
 	"quoin.dev/pkg/testkit"
-	"quoin.dev/pkg/testport"
 )
 
 // rounds makes n gets that must all succeed and returns how many each member answered.
@@ -78,7 +77,7 @@ func TestStoppedMemberIsLeft(t *testing.T) {
 
 // A member that comes up late serves the request that waited for it.
 func TestRequestWaitsForAMember(t *testing.T) {
-	address := testport.Unused(t)
+	address := testkit.UnusedAddr(t)
 	c := open(t, client.Config{Endpoints: []string{address}})
 	result := make(chan error, 1)
 	go func() {

@@ -30,7 +30,6 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
 	"quoin.dev/pkg/testkit"
-	"quoin.dev/pkg/testport"
 	"quoin.dev/pkg/tlsfiles/certtest"
 )
 
@@ -99,10 +98,10 @@ func TestReasonsWhyNoMemberIsReached(t *testing.T) {
 	secureWeb.StartTLS()
 	t.Cleanup(web.Close)
 	t.Cleanup(secureWeb.Close)
-	_, port, _ := net.SplitHostPort(testport.Unused(t))
+	_, port, _ := net.SplitHostPort(testkit.UnusedAddr(t))
 
 	for endpoint, reason := range map[string]string{
-		"http://" + testport.Unused(t):                                 "connection refused",
+		"http://" + testkit.UnusedAddr(t):                              "connection refused",
 		"http://localhost:" + port:                                     `(127\.0\.0\.1|\[::1\]):` + port + ": connection refused",
 		"unix:" + filepath.Join(t.TempDir(), "none"):                   "no such file",
 		"https://" + start(t, &member{}, listen(t)).address:            `does not use TLS \(try http://\)`,
@@ -135,7 +134,7 @@ func TestReasonsWhyNoMemberIsReached(t *testing.T) {
 
 // Every kind of call says why, and programs that look for a deadline still find one.
 func TestEveryCallSaysWhyNoMemberIsReached(t *testing.T) {
-	address := testport.Unused(t)
+	address := testkit.UnusedAddr(t)
 	c := open(t, client.Config{Endpoints: []string{address, "http://localhost:1"}, Username: "", DialTimeout: 200 * time.Millisecond})
 	errorAfterFailures(t, c)
 	for name, call := range map[string]func(context.Context) error{
@@ -192,7 +191,7 @@ func TestEveryCallSaysWhyNoMemberIsReached(t *testing.T) {
 
 // Not every call that ends is a failure to reach members.
 func TestEndsThatAreNoFailureToConnect(t *testing.T) {
-	c := open(t, client.Config{Endpoints: []string{testport.Unused(t)}})
+	c := open(t, client.Config{Endpoints: []string{testkit.UnusedAddr(t)}})
 	errorAfterFailures(t, c)
 	ctx, cancel := context.WithCancel(t.Context())
 	time.AfterFunc(10*time.Millisecond, cancel)
@@ -204,7 +203,7 @@ func TestEndsThatAreNoFailureToConnect(t *testing.T) {
 		<-ctx.Done()
 		return ctx.Err()
 	}}, listen(t))
-	c = open(t, client.Config{Endpoints: []string{testport.Unused(t)}}, slow)
+	c = open(t, client.Config{Endpoints: []string{testkit.UnusedAddr(t)}}, slow)
 	testkit.WaitFor(t, "a member is connected", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 		defer cancel()
@@ -230,7 +229,7 @@ func TestTextOfManyEndpointsIsBounded(t *testing.T) {
 // A watch waits for a member without an end, so the log has to say why there is none, once.
 func TestOutageIsLogged(t *testing.T) {
 	core, logs := observer.New(zap.InfoLevel)
-	address := testport.Unused(t)
+	address := testkit.UnusedAddr(t)
 	c := open(t, client.Config{Endpoints: []string{address}, Logger: zap.New(core)})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

@@ -3,10 +3,13 @@ module quoin.dev/storage
 go 1.26.0
 
 require (
+	github.com/coreos/go-semver v0.3.1
+	github.com/google/btree v1.1.3
 	github.com/onsi/gomega v1.44.0
 	go.etcd.io/bbolt v1.5.1
 	go.etcd.io/raft/v3 v3.7.0
 	go.uber.org/zap v1.28.0
+	golang.org/x/crypto v0.61.0
 	golang.org/x/sys v0.51.0
 	google.golang.org/protobuf v1.36.12
 	quoin.dev/api v0.6.0

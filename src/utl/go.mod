@@ -13,7 +13,6 @@ require (
 	google.golang.org/protobuf v1.36.12
 	quoin.dev/api v0.6.0
 	quoin.dev/pkg v0.6.0
-	quoin.dev/server v0.6.0
 	quoin.dev/storage v0.6.0
 )
 

@@ -11,9 +11,9 @@ import (
 
 // concurrent lists the packages in which a data race can lose data. The tests of member also run most others of the server.
 var concurrent = []string{
-	"quoin.dev/server/member", "quoin.dev/server/internal/consensus/raftnode", "quoin.dev/server/internal/consensus/peer", "quoin.dev/storage/state/lease", "quoin.dev/server/internal/data/watch",
-	"quoin.dev/storage/state/auth/...", "quoin.dev/server/internal/disk/...", "quoin.dev/server/internal/request/...",
-	"quoin.dev/server/internal/safety/...", "quoin.dev/storage/...",
+	"quoin.dev/server/member", "quoin.dev/server/token", "quoin.dev/server/internal/consensus/...", "quoin.dev/server/internal/data/...",
+	"quoin.dev/server/internal/request/...", "quoin.dev/server/internal/safety/...", "quoin.dev/server/internal/base/health",
+	"quoin.dev/storage/...",
 }
 
 // raceEnv is what a build with the race detector needs.

@@ -11,11 +11,12 @@ import (
 
 // guarded matches the code that guards data: consensus, storage, the state machine, the request path and the safeguards.
 var guarded = []string{
-	"quoin.dev/server/internal/consensus/raftnode",
+	"quoin.dev/server/internal/consensus/raftnode", "quoin.dev/server/internal/consensus/readindex",
 	"quoin.dev/storage/wal", "quoin.dev/storage/backend", "quoin.dev/storage/mvcc/...",
-	"quoin.dev/storage/state/apply", "quoin.dev/storage/state/auth/...", "quoin.dev/storage/state/lease", "quoin.dev/server/internal/data/watch",
+	"quoin.dev/storage/state/apply", "quoin.dev/storage/state/auth", "quoin.dev/storage/state/lease", "quoin.dev/server/token",
+	"quoin.dev/server/internal/data/watch", "quoin.dev/server/internal/data/lineage", "quoin.dev/server/internal/data/aside",
 	"quoin.dev/server/rpc", "quoin.dev/server/internal/request/...",
-	"quoin.dev/server/internal/safety/compare", "quoin.dev/server/internal/safety/...",
+	"quoin.dev/server/internal/safety/...", "quoin.dev/server/internal/base/health/...",
 }
 
 // aids lists the packages among those that only tests import.

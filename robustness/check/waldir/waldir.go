@@ -10,7 +10,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/storage/v2request"
+	"quoin.dev/storage/state/legacy"
 	"quoin.dev/storage/wal"
 )
 
@@ -91,7 +91,7 @@ func (l *Log) addEntry(e *raftpb.Entry) error {
 			return err
 		}
 	case e.GetType() == raftpb.EntryNormal && len(e.GetData()) > 0:
-		if _, err := v2request.Parse(e.GetData()); err == nil {
+		if _, err := legacy.ParseV2(e.GetData()); err == nil {
 			break // etcd 3.5 publishes members and the cluster version in this format.
 		}
 		r := new(pb.InternalRaftRequest)

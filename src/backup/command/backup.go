@@ -20,7 +20,7 @@ import (
 	"quoin.dev/api/version"
 	"quoin.dev/backup/internal/agent"
 	"quoin.dev/backup/internal/catalog"
-	"quoin.dev/backup/internal/workdir"
+	"quoin.dev/backup/internal/rebuild"
 	"quoin.dev/pkg/human"
 	"quoin.dev/pkg/plain"
 )
@@ -54,7 +54,7 @@ const keepHelp = "--keep 7d:1h,90d:1d keeps one full copy per hour for 7 days an
 // setUp completes f.agent.
 func (a *app) setUp(ctx context.Context, f *backupFlags, metrics prometheus.Registerer) (err error) {
 	g := &f.agent
-	g.Log, g.Metrics, g.TempDir = a.log, agent.NewMetrics(metrics), cmp.Or(g.TempDir, workdir.Default())
+	g.Log, g.Metrics, g.TempDir = a.log, agent.NewMetrics(metrics), cmp.Or(g.TempDir, rebuild.DefaultWorkDir())
 	if len(f.archive.identities)+len(f.archive.recipients) == 0 {
 		if err := a.checkEncryptionVariables(); err != nil {
 			return err
@@ -69,7 +69,7 @@ func (a *app) setUp(ctx context.Context, f *backupFlags, metrics prometheus.Regi
 	if g.Archive, err = f.archive.open(ctx); err != nil {
 		return err
 	}
-	if err := workdir.With(g.TempDir, func(string) error { return nil }); err != nil {
+	if err := rebuild.WithWorkDir(g.TempDir, func(string) error { return nil }); err != nil {
 		return fmt.Errorf("%w: set --temp-dir to a writable directory with enough free space for the database", err)
 	}
 	return nil

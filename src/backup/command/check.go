@@ -12,7 +12,6 @@ import (
 	"quoin.dev/backup/internal/agent"
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/backup/internal/rebuild"
-	"quoin.dev/backup/internal/workdir"
 	"quoin.dev/pkg/plain"
 )
 
@@ -65,7 +64,7 @@ func (a *app) check(ctx context.Context, f *checkFlags, j *rebuild.Job) error {
 			a.log.Warn("the cluster's hash is not available for comparison", zap.Int64("revision", j.Plan.Revision), zap.Error(err))
 		}
 	}
-	v, err := j.Verify(ctx, cmp.Or(f.tempDir, workdir.Default()))
+	v, err := j.Verify(ctx, cmp.Or(f.tempDir, rebuild.DefaultWorkDir()))
 	if err != nil {
 		return err
 	}

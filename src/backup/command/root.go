@@ -15,7 +15,7 @@ import (
 
 	"quoin.dev/api/version"
 	"quoin.dev/backup/internal/keyring"
-	"quoin.dev/pkg/errwriter"
+	"quoin.dev/pkg/human"
 	"quoin.dev/pkg/input/inputflag"
 	"quoin.dev/pkg/plain"
 	"quoin.dev/pkg/vfs"
@@ -42,7 +42,7 @@ type app struct {
 
 // Run executes one command line. It returns the exit code: 0, 1 after a failure, or 2 if the command line is wrong.
 func Run(ctx context.Context, p Process) int {
-	out := &errwriter.Writer{To: p.Stdout}
+	out := &human.ErrWriter{To: p.Stdout}
 	p.Stdout = out
 	a := &app{Process: p, log: newLogger(p.Stderr)}
 	root := a.rootCommand(program)

@@ -8,7 +8,7 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
-	"quoin.dev/ctl/permission"
+	"quoin.dev/ctl/internal/keys"
 	"quoin.dev/ctl/printer"
 	"quoin.dev/pkg/plain"
 )
@@ -51,10 +51,10 @@ func enableAuth(ctx context.Context, c *client.Client) error {
 	if !errors.Is(err, rpctypes.ErrRootRoleNotExist) {
 		return err
 	}
-	if _, err := c.RoleAdd(ctx, permission.Root); err != nil && !errors.Is(err, rpctypes.ErrRoleAlreadyExist) {
+	if _, err := c.RoleAdd(ctx, keys.RootRole); err != nil && !errors.Is(err, rpctypes.ErrRoleAlreadyExist) {
 		return err
 	}
-	if _, err := c.UserGrantRole(ctx, rootUser, permission.Root); err != nil {
+	if _, err := c.UserGrantRole(ctx, rootUser, keys.RootRole); err != nil {
 		return err
 	}
 	_, err = c.AuthEnable(ctx)

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/client"
-	"quoin.dev/ctl/permission"
+	"quoin.dev/ctl/internal/keys"
 	"quoin.dev/ctl/printer"
 )
 
@@ -98,10 +98,10 @@ func checkAccess(ctx context.Context, c *client.Client, v *printer.Verdict) erro
 	if err != nil {
 		return err
 	}
-	var roles []permission.Role
+	var roles []keys.Role
 	for _, name := range user.Roles {
-		role := permission.Role{Name: name}
-		if name != permission.Root {
+		role := keys.Role{Name: name}
+		if name != keys.RootRole {
 			resp, err := c.RoleGet(ctx, name)
 			if err != nil {
 				return err
@@ -111,6 +111,6 @@ func checkAccess(ctx context.Context, c *client.Client, v *printer.Verdict) erro
 		roles = append(roles, role)
 	}
 	v.AuthEnabled, v.Roles = status.Enabled, user.Roles
-	v.Verdict = permission.Check(roles, v.Access, v.Key, v.RangeEnd)
+	v.Verdict = keys.CheckPermission(roles, v.Access, v.Key, v.RangeEnd)
 	return nil
 }

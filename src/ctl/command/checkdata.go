@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/ctl/internal/operate/check"
-	"quoin.dev/ctl/progress"
+	"quoin.dev/ctl/internal/term"
 	"quoin.dev/pkg/plain"
 )
 
@@ -62,7 +62,7 @@ func (r *checkRun) dataScale(load dataLoad) error {
 	ctx, cancel := r.Interruptible(r.ctx)
 	defer cancel()
 	var done atomic.Int64
-	line := progress.Start(r.Stderr, func(time.Duration) string { return fmt.Sprintf("%d of %d keys", done.Load(), load.keys) })
+	line := term.StartProgress(r.Stderr, func(time.Duration) string { return fmt.Sprintf("%d of %d keys", done.Load(), load.keys) })
 	l := check.Load{
 		Clients: clients, Count: load.keys, Timeout: r.app.flags.commandTimeout,
 		Prefix: r.flags.prefix, KeyBytes: dataKeyBytes, ValueBytes: dataKeyBytes,

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/ctl/internal/operate/check"
-	"quoin.dev/ctl/progress"
+	"quoin.dev/ctl/internal/term"
 	"quoin.dev/pkg/plain"
 )
 
@@ -56,7 +56,7 @@ func (r *checkRun) perf(load perfLoad) error {
 	ctx, cancel := r.Interruptible(r.ctx)
 	defer cancel()
 	var done atomic.Int64
-	line := progress.Start(r.Stderr, func(now time.Duration) string {
+	line := term.StartProgress(r.Stderr, func(now time.Duration) string {
 		return fmt.Sprintf("%s of %s, %d puts", now.Truncate(time.Second), r.CheckDuration, done.Load())
 	})
 	l := check.Load{

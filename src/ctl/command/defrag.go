@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/client"
-	"quoin.dev/ctl/progress"
+	"quoin.dev/ctl/internal/term"
 	"quoin.dev/pkg/plain"
 )
 
@@ -45,7 +45,7 @@ func (t *target) defrag() error {
 	complete := true
 	for i, ep := range t.endpoints {
 		start := time.Now()
-		line := progress.Start(t.app.Stderr, func(now time.Duration) string {
+		line := term.StartProgress(t.app.Stderr, func(now time.Duration) string {
 			return fmt.Sprintf("defragmenting %s (%d of %d), %s", ep, i+1, len(t.endpoints), now.Truncate(time.Second))
 		})
 		err := t.callOne(ep, line, func(ctx context.Context, c *client.Client) error {

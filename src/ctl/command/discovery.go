@@ -3,15 +3,15 @@ package command
 import (
 	"context"
 
-	"quoin.dev/pkg/clientsrv"
+	"quoin.dev/pkg/clusterurl"
 )
 
 // resolveEndpoints returns --endpoints or, with --discovery-srv, the endpoints from DNS. Discovered TLS endpoints come first.
-func (f *globalFlags) resolveEndpoints(ctx context.Context, dns clientsrv.LookupSRV) ([]string, error) {
+func (f *globalFlags) resolveEndpoints(ctx context.Context, dns clusterurl.LookupSRV) ([]string, error) {
 	if f.discoverySRV == "" {
 		return f.endpoints, nil
 	}
-	records, err := clientsrv.Find(ctx, dns, f.discoverySRV, f.discoverySRVName, f.insecureDiscovery)
+	records, err := clusterurl.FindSRV(ctx, dns, f.discoverySRV, f.discoverySRVName, f.insecureDiscovery)
 	if err != nil {
 		return nil, err
 	}

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"quoin.dev/ctl/internal/cmdline"
+	"quoin.dev/ctl/internal/term"
 	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/input/inputflag"
 	"quoin.dev/pkg/plain"
@@ -35,13 +35,13 @@ func (a *app) loadEnv(cmd *cobra.Command) error {
 	reader := inputflag.Reader{Syntax: globalSyntax, OnDoubt: func(flag string, doubt input.Doubt) error {
 		if doubt != input.PaddedCredential { // explain mentions it if the login fails
 			log.Warn("value is used as given",
-				zap.String("environment-variable", cmdline.Variable(flag)), zap.String("reason", string(doubt)))
+				zap.String("environment-variable", term.Variable(flag)), zap.String("reason", string(doubt)))
 		}
 		return nil
 	}}
 	var conflict error
 	cmd.InheritedFlags().VisitAll(func(f *pflag.Flag) {
-		name := cmdline.Variable(f.Name)
+		name := term.Variable(f.Name)
 		value, present := set[name]
 		if conflict != nil || !present {
 			return
@@ -92,7 +92,7 @@ func (a *app) getenv(name string) string {
 // dumpEnv prints the effective global flags to stderr in the form of environment variables.
 func (a *app) dumpEnv(cmd *cobra.Command) {
 	cmd.InheritedFlags().VisitAll(func(f *pflag.Flag) {
-		plain.Fprintf(a.Stderr, "%s=%s\n", cmdline.Variable(f.Name), redact(cmdline.Variable(f.Name), f.Value.String()))
+		plain.Fprintf(a.Stderr, "%s=%s\n", term.Variable(f.Name), redact(term.Variable(f.Name), f.Value.String()))
 	})
 }
 

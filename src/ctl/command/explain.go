@@ -10,7 +10,7 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
-	"quoin.dev/ctl/internal/errtext"
+	"quoin.dev/ctl/internal/term"
 	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/plain"
 	"quoin.dev/pkg/vfs"
@@ -48,7 +48,7 @@ func (a *app) explain(err error, endpoints ...string) string {
 	if errors.Is(err, rpctypes.ErrAuthFailed) && input.IsPadded(a.lastConfig.Password) {
 		text += " (the quotes or spaces around the password are treated as part of it)"
 	}
-	if text = errtext.WithHints(text); strings.Contains(text, "certificate is valid for ") {
+	if text = term.WithHints(text); strings.Contains(text, "certificate is valid for ") {
 		text += " (use --tls-server-name to verify against another name)"
 	}
 	if errors.Is(err, rpctypes.ErrUserEmpty) && a.lastConfig.Username == "" {

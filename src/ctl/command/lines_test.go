@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"quoin.dev/ctl/txntext"
+	"quoin.dev/ctl/internal/keys"
 )
 
 // FuzzLines: each line of an interactive watch or a transaction is understood, or refused with a reason.
@@ -20,7 +20,7 @@ func FuzzLines(f *testing.F) {
 	}
 	a := &app{Process: Process{Stdout: io.Discard, Stderr: io.Discard, Pause: func(time.Duration) {}}}
 	f.Fuzz(func(t *testing.T, line string) {
-		words, err := txntext.Tokens(line)
+		words, err := keys.Tokens(line)
 		if err != nil || len(words) == 0 {
 			return
 		}

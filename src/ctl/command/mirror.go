@@ -11,7 +11,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/client/mirror"
-	"quoin.dev/ctl/progress"
+	"quoin.dev/ctl/internal/term"
 	"quoin.dev/pkg/plain"
 )
 
@@ -101,14 +101,14 @@ func (a *app) makeMirror(f mirrorFlags, destination string) error {
 	}
 	defer from.Close()
 
-	var line *progress.Line
+	var line *term.ProgressLine
 	m := &mirror.Mirror{
 		Source: from, Destination: to,
 		Prefix: f.prefix, DestinationPrefix: f.destinationPrefix(),
 		Revision: max(f.rev-1, 0), MaxTxnOps: int(f.maxTxnOps),
 		Report: func(text string) { line.Print(a.Stderr, text) },
 	}
-	line = progress.Start(a.Stderr, func(time.Duration) string { return fmt.Sprintf("%d keys and changes copied", m.Copied()) })
+	line = term.StartProgress(a.Stderr, func(time.Duration) string { return fmt.Sprintf("%d keys and changes copied", m.Copied()) })
 	defer line.Stop()
 	ctx, cancel := context.WithCancel(a.ctx)
 	defer cancel()

@@ -6,9 +6,9 @@ import (
 	"os"
 	"time"
 
-	"golang.org/x/term"
+	xterm "golang.org/x/term"
 
-	"quoin.dev/ctl/progress"
+	"quoin.dev/ctl/internal/term"
 	"quoin.dev/pkg/input"
 )
 
@@ -23,16 +23,16 @@ func (a *app) bufferOutput() (flush func() error) {
 }
 
 // progress starts a progress line on stderr. It returns nil if stdout is a terminal, where the output itself shows progress.
-func (a *app) progress(describe func(elapsed time.Duration) string) *progress.Line {
+func (a *app) progress(describe func(elapsed time.Duration) string) *term.ProgressLine {
 	if isTerminal(a.rawStdout) {
 		return nil
 	}
-	return progress.Start(a.Stderr, describe)
+	return term.StartProgress(a.Stderr, describe)
 }
 
 func isTerminal(w any) bool {
 	f, ok := w.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
+	return ok && xterm.IsTerminal(int(f.Fd()))
 }
 
 // writeDocument prints v as YAML if --write-out says so, and otherwise as JSON.

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/client"
-	"quoin.dev/pkg/errwriter"
+	"quoin.dev/pkg/human"
 	"quoin.dev/pkg/plain"
 )
 
@@ -72,7 +72,7 @@ func Run(ctx context.Context, p Process) int {
 		}
 	}
 	p.CheckDuration = cmp.Or(p.CheckDuration, perfDuration)
-	out := &errwriter.Writer{To: p.Stdout}
+	out := &human.ErrWriter{To: p.Stdout}
 	a := &app{Process: p, ctx: ctx, text: newTextReader(p.Stdin), rawStdout: p.Stdout}
 	a.Stdout = out
 	if cmd, err := a.checkSubcommand((&app{Process: p}).rootCommand(), p.Args); err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/client"
-	"quoin.dev/ctl/progress"
+	"quoin.dev/ctl/internal/term"
 	"quoin.dev/pkg/human"
 	"quoin.dev/pkg/plain"
 	"quoin.dev/pkg/vfs"
@@ -86,7 +86,7 @@ func (a *app) saveSnapshot(ctx context.Context, path string) error {
 	defer c.Close()
 	d := &download{ctx: ctx, c: c, connectTimeout: max(maxDialTimeouts*a.flags.dialTimeout, 2*time.Second)}
 	defer d.Close()
-	line := progress.Start(a.Stderr, d.describe)
+	line := term.StartProgress(a.Stderr, d.describe)
 	defer a.reportStalls(c, line, false)()
 	target := path
 	dir := filepath.Dir(path)

@@ -10,21 +10,21 @@ import (
 	"github.com/spf13/pflag"
 
 	"quoin.dev/client"
-	"quoin.dev/ctl/internal/cmdline"
+	"quoin.dev/ctl/internal/term"
 )
 
 // shell returns what writes commands that connect as this one did, for the shell that started it.
-func (a *app) shell(cmd *cobra.Command, cfg client.Config) cmdline.Shell {
+func (a *app) shell(cmd *cobra.Command, cfg client.Config) term.Shell {
 	return a.describeShell(cmd, cfg, false)
 }
 
 // describeShell collects the connection settings. A foreign shell, which is another terminal, also needs those that came from
 // variables, and absolute paths.
-func (a *app) describeShell(cmd *cobra.Command, cfg client.Config, foreign bool) cmdline.Shell {
-	s := cmdline.Shell{Program: a.Name, Foreign: foreign}
-	add := func(flag, value string) { s.Settings = append(s.Settings, cmdline.Setting{Flag: flag, Value: value}) }
+func (a *app) describeShell(cmd *cobra.Command, cfg client.Config, foreign bool) term.Shell {
+	s := term.Shell{Program: a.Name, Foreign: foreign}
+	add := func(flag, value string) { s.Settings = append(s.Settings, term.Setting{Flag: flag, Value: value}) }
 	cmd.InheritedFlags().VisitAll(func(f *pflag.Flag) {
-		if slices.ContainsFunc(a.Env, func(pair string) bool { return strings.HasPrefix(pair, cmdline.Variable(f.Name)+"=") }) {
+		if slices.ContainsFunc(a.Env, func(pair string) bool { return strings.HasPrefix(pair, term.Variable(f.Name)+"=") }) {
 			s.Exported = append(s.Exported, f.Name)
 		}
 		value := f.Value.String()

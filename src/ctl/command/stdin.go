@@ -7,7 +7,7 @@ import (
 	"math"
 	"strconv"
 
-	"quoin.dev/ctl/internal/cmdline"
+	"quoin.dev/ctl/internal/term"
 	"quoin.dev/pkg/input"
 )
 
@@ -31,7 +31,7 @@ func newTextReader(stdin io.Reader) *bufio.Reader {
 // stdinLimit bounds the input for one request. The largest request that may be sent fits, even if all of it is escaped.
 func (a *app) stdinLimit() input.Limit {
 	// put reads its value before the variables are loaded.
-	text, _, _ := input.AsInteger.Read(a.getenv(cmdline.Variable("max-request-bytes")))
+	text, _, _ := input.AsInteger.Read(a.getenv(term.Variable("max-request-bytes")))
 	variable, _ := strconv.ParseInt(text, 0, 64) // loadEnv reports an invalid one
 	requestBytes := min(max(defaultRequestBytes, int64(a.flags.maxRequestBytes), variable), math.MaxInt32)
 	return input.Limit{What: "one request; send less at a time, or raise --max-request-bytes", Bytes: escapeBytes * requestBytes}

@@ -9,8 +9,8 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/operate/admin"
+	"quoin.dev/ctl/internal/term"
 	"quoin.dev/ctl/printer"
-	"quoin.dev/ctl/progress"
 	"quoin.dev/pkg/plain"
 )
 
@@ -112,7 +112,7 @@ func (t *target) each(what string, send func(ctx context.Context, c *client.Clie
 }
 
 // callOne connects to one endpoint for a request that needs no leader.
-func (t *target) callOne(endpoint string, line *progress.Line, send func(context.Context, *client.Client) error) error {
+func (t *target) callOne(endpoint string, line *term.ProgressLine, send func(context.Context, *client.Client) error) error {
 	c, err := dial(t.configFor(endpoint))
 	if err != nil {
 		return err
@@ -122,7 +122,7 @@ func (t *target) callOne(endpoint string, line *progress.Line, send func(context
 }
 
 // request runs send within --command-timeout. If that was raised, it says what it waits for; see reportStalls.
-func (t *target) request(c *client.Client, line *progress.Line, needsLeader bool, send func(context.Context) error) error {
+func (t *target) request(c *client.Client, line *term.ProgressLine, needsLeader bool, send func(context.Context) error) error {
 	ctx, cancel := t.app.requestContext()
 	defer cancel()
 	if t.app.flags.commandTimeout > defaultCommandTimeout && (needsLeader || !t.skipDown) {

@@ -11,7 +11,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/ctl/command"
-	"quoin.dev/pkg/testport"
+	"quoin.dev/pkg/testkit"
 )
 
 // pausedPort returns an address that accepts connections and never responds, like that of a stopped process.
@@ -44,7 +44,7 @@ func runPatiently(t *testing.T, line, endpoints string) result {
 func TestClusterCommandsSkipMembersThatAreDown(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
-	down, paused := testport.Unused(t), pausedPort(t)
+	down, paused := testkit.UnusedAddr(t), pausedPort(t)
 	s.members = []*pb.Member{
 		{ID: 1, Name: "down", ClientURLs: []string{down}}, {ID: 3, Name: "paused", ClientURLs: []string{paused}}, {ID: 0xbad},
 		{ID: 2, Name: "up", ClientURLs: []string{s.address}},
@@ -66,7 +66,7 @@ func TestClusterCommandsSkipMembersThatAreDown(t *testing.T) {
 
 func TestClusterCommandsWithoutAnyMember(t *testing.T) {
 	t.Parallel()
-	if r := runPatiently(t, "defrag --cluster", testport.Unused(t)); r.code != 1 || !strings.Contains(r.stderr, "connection refused") {
+	if r := runPatiently(t, "defrag --cluster", testkit.UnusedAddr(t)); r.code != 1 || !strings.Contains(r.stderr, "connection refused") {
 		t.Errorf("%+v", r)
 	}
 }
@@ -93,7 +93,7 @@ func TestASingleEndpointIsWaitedFor(t *testing.T) {
 	defer cancel()
 	told := &until{text: "Still trying: no member can be reached", reached: cancel}
 	command.Run(ctx, command.Process{
-		Name: "quoinctl", Args: []string{"defrag", "--endpoints", testport.Unused(t), "--command-timeout=10m", "--dial-timeout=100ms"},
+		Name: "quoinctl", Args: []string{"defrag", "--endpoints", testkit.UnusedAddr(t), "--command-timeout=10m", "--dial-timeout=100ms"},
 		Stdin: strings.NewReader(""), Stdout: &strings.Builder{}, Stderr: told,
 	})
 	if !told.seen.Load() {

@@ -12,7 +12,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/client/pages"
-	"quoin.dev/ctl/keytree"
+	"quoin.dev/ctl/internal/keys"
 )
 
 // treeFlags are the flags of `get --tree`.
@@ -75,13 +75,13 @@ func (a *app) showTree(cmd *cobra.Command, f *getFlags, prefix string) error {
 	}
 	reader := pages.New(get, prefix, max(f.rev, 0), append(opts, client.WithKeysOnly())...)
 	var shown atomic.Int64
-	w := keytree.Walk{
+	w := keys.WalkTree{
 		Reader: reader, Prefix: prefix, Separator: f.separator, Depth: f.depth,
 		Count: func(ctx context.Context, folder string) (int64, error) {
 			resp, err := get(ctx, folder, append(opts, client.WithPrefix(), client.WithRev(reader.Revision()), client.WithCountOnly())...)
 			return resp.GetCount(), err
 		},
-		Show: func(n keytree.Node) error {
+		Show: func(n keys.TreeNode) error {
 			shown.Add(1)
 			return outputError(out.TreeNode(n))
 		},

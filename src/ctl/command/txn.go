@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/client"
-	"quoin.dev/ctl/txntext"
+	"quoin.dev/ctl/internal/keys"
 	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/plain"
 )
@@ -153,7 +153,7 @@ func (r *txnReader) checkTrailingInput() error {
 }
 
 func (r *txnReader) condition(line string) (client.Cmp, error) {
-	cmp, err := txntext.Compare(line)
+	cmp, err := keys.ParseCompare(line)
 	if err != nil {
 		return cmp, exit(invalidInput, err)
 	}
@@ -161,7 +161,7 @@ func (r *txnReader) condition(line string) (client.Cmp, error) {
 }
 
 func (r *txnReader) request(line string) (client.Op, error) {
-	words, err := txntext.Tokens(line)
+	words, err := keys.Tokens(line)
 	if err != nil {
 		return client.Op{}, exit(invalidInput, err)
 	}

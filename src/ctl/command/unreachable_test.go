@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"quoin.dev/ctl/command"
-	"quoin.dev/pkg/testport"
+	"quoin.dev/pkg/testkit"
 )
 
 // Whatever is asked, the answer says what is wrong with the endpoint. The first words are those that scripts know.
 func TestEveryCommandSaysWhyNobodyAnswers(t *testing.T) {
-	down := testport.Unused(t)
+	down := testkit.UnusedAddr(t)
 	for _, c := range []struct{ line, begins string }{
 		{"get k", "Error: context deadline exceeded"},
 		{"get k --stream", "Error: context deadline exceeded"},
@@ -56,7 +56,7 @@ func TestEveryCommandSaysWhyNobodyAnswers(t *testing.T) {
 
 // A command without a limit of time goes on trying, and does not leave whoever waits in the dark.
 func TestWaitingCommandsSayWhy(t *testing.T) {
-	down := testport.Unused(t)
+	down := testkit.UnusedAddr(t)
 	for _, line := range []string{"watch k", "watch -i", "lease keep-alive 1f", "lock l", "elect l me", "snapshot save " + filepath.Join(t.TempDir(), "x.db")} {
 		t.Run(line, func(t *testing.T) {
 			t.Parallel()
@@ -121,7 +121,7 @@ func TestWaitingForALeader(t *testing.T) {
 
 // Renewals that nobody answers are no sign that the lease is over.
 func TestKeepAliveTellsWhyItEnds(t *testing.T) {
-	r := runWith(nil, "", "lease", "keep-alive", "1f", "--endpoints", testport.Unused(t), "--dial-timeout=100ms", "--command-timeout=100ms")
+	r := runWith(nil, "", "lease", "keep-alive", "1f", "--endpoints", testkit.UnusedAddr(t), "--dial-timeout=100ms", "--command-timeout=100ms")
 	if r.code != 1 || strings.Contains(r.stdout, "expired") || !strings.Contains(r.stderr, "Error: context deadline exceeded: no member can be reached") {
 		t.Errorf("%+v", r)
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"quoin.dev/client"
-	"quoin.dev/ctl/progress"
+	"quoin.dev/ctl/internal/term"
 )
 
 // leaderCheckTicks is the number of connection checks per leader check.
@@ -17,7 +17,7 @@ const leaderCheckTicks = 5
 // reportStalls prints to stderr why a command without a timeout is stalled: no member is reachable or, with
 // needsLeader, no member has a leader. It prints once per outage, above line if line is not nil. The caller must
 // call stop before it closes the client.
-func (a *app) reportStalls(c *client.Client, line *progress.Line, needsLeader bool) (stop func()) {
+func (a *app) reportStalls(c *client.Client, line *term.ProgressLine, needsLeader bool) (stop func()) {
 	ctx, cancel := context.WithCancel(a.ctx)
 	var running sync.WaitGroup
 	running.Go(func() {

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"quoin.dev/client"
+	"quoin.dev/ctl/internal/keys"
 	"quoin.dev/ctl/printer"
-	"quoin.dev/ctl/txntext"
 	"quoin.dev/pkg/input/inputflag"
 	"quoin.dev/pkg/plain"
 )
@@ -78,7 +78,7 @@ func (s *watchSession) read(ctx context.Context) {
 
 // do executes one input line. It reports and skips an invalid command.
 func (s *watchSession) do(ctx context.Context, line string) error {
-	words, err := txntext.Tokens(line)
+	words, err := keys.Tokens(line)
 	switch {
 	case err != nil:
 		s.warnf("Invalid command %s (%v)\n", line, err)

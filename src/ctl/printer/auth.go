@@ -10,7 +10,7 @@ import (
 	"quoin.dev/api/authpb"
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
-	"quoin.dev/ctl/permission"
+	"quoin.dev/ctl/internal/keys"
 	"quoin.dev/pkg/plain"
 )
 
@@ -23,7 +23,7 @@ type Change interface {
 
 // Verdict tells whether a user may do something, and why.
 type Verdict struct {
-	permission.Verdict
+	keys.Verdict
 	User   string
 	Roles  []string // the user's roles
 	Action string

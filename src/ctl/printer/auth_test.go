@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"quoin.dev/client"
-	"quoin.dev/ctl/permission"
+	"quoin.dev/ctl/internal/keys"
 	"quoin.dev/ctl/printer"
 )
 
@@ -13,8 +13,8 @@ import (
 func TestVerdict(t *testing.T) {
 	v := printer.Verdict{
 		User: "u", Action: "get", Access: client.PermRead, Key: []byte("a"), RangeEnd: []byte{0}, Roles: []string{"r"}, AuthEnabled: true,
-		Verdict: permission.Verdict{
-			By:      []permission.Grant{{Role: "r", Permission: &client.Permission{Key: []byte("a"), RangeEnd: []byte("c")}}},
+		Verdict: keys.Verdict{
+			By:      []keys.Grant{{Role: "r", Permission: &client.Permission{Key: []byte("a"), RangeEnd: []byte("c")}}},
 			Missing: []byte("c"),
 		},
 	}
@@ -38,7 +38,7 @@ func TestVerdict(t *testing.T) {
 func TestVerdictAboutAllKeys(t *testing.T) {
 	v := printer.Verdict{
 		User: "u", Action: "get", Access: client.PermRead, Key: []byte{0}, RangeEnd: []byte{0}, Roles: []string{"r"}, AuthEnabled: true,
-		Verdict: permission.Verdict{Missing: []byte{0}},
+		Verdict: keys.Verdict{Missing: []byte{0}},
 	}
 	var out bytes.Buffer
 	p, err := printer.New("simple", &out, printer.Options{})

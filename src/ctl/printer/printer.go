@@ -13,7 +13,6 @@ import (
 	"quoin.dev/client"
 	keydiff "quoin.dev/ctl/internal/keys"
 	"quoin.dev/ctl/internal/observe/diagnosis"
-	"quoin.dev/ctl/keytree"
 )
 
 // Formats lists the values that --write-out takes, sorted: those of etcdctl, and yaml.
@@ -82,7 +81,7 @@ type Printer interface {
 
 	// Difference writes one key that differs, with its values if they were read.
 	Difference(c keydiff.Change, values bool) error
-	TreeNode(keytree.Node) error
+	TreeNode(keydiff.TreeNode) error
 	Report(diagnosis.Report) error
 }
 

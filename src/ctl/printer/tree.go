@@ -3,14 +3,14 @@ package printer
 import (
 	"fmt"
 
-	"quoin.dev/ctl/keytree"
+	"quoin.dev/ctl/internal/keys"
 	"quoin.dev/pkg/plain"
 )
 
-func (u unsupported) TreeNode(keytree.Node) error { return u.refuse() }
+func (u unsupported) TreeNode(keys.TreeNode) error { return u.refuse() }
 
 // TreeNode writes a node, preceded by the branch lines of the tree.
-func (s *simple) TreeNode(n keytree.Node) error {
+func (s *simple) TreeNode(n keys.TreeNode) error {
 	for i, last := range n.Last {
 		switch own := i == len(n.Last)-1; {
 		case own && last:
@@ -46,7 +46,7 @@ func countKeys(n int64) string {
 }
 
 // TreeNode writes one document per node, so that consumers can stream a large tree.
-func (j *jsonFormat) TreeNode(n keytree.Node) error {
+func (j *jsonFormat) TreeNode(n keys.TreeNode) error {
 	return j.document(struct {
 		Key    []byte `json:"key"`
 		Folder bool   `json:"folder"`

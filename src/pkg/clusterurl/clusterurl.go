@@ -1,4 +1,4 @@
-// Package clusterurl parses member URLs and the initial cluster list, as given in flags and requests.
+// Package clusterurl parses member URLs and the initial cluster list, and finds members in DNS.
 package clusterurl
 
 import (

@@ -1,4 +1,4 @@
-// Package human formats numbers in human-readable form.
+// Package human formats output for people.
 package human
 
 import (

@@ -1,4 +1,4 @@
-// Package meter provides counters and histograms whose updates cost only atomic additions.
+// Package meter provides counters, histograms and stall timers whose updates cost only atomic operations.
 package meter
 
 import (

@@ -1,4 +1,4 @@
-// Package testkit lets a test wait for a condition instead of sleeping. It also works in a testing/synctest bubble.
+// Package testkit lets a test wait for a condition instead of sleeping, also in a testing/synctest bubble, and finds unused ports.
 //
 // It is public because the tests of all of quoin's modules share it.
 package testkit

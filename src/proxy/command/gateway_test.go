@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"quoin.dev/pkg/testport"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/proxy/command"
 )
 
@@ -50,7 +50,7 @@ func TestGatewayMistakes(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer taken.Close()
-	free := testport.Unused(t)
+	free := testkit.UnusedAddr(t)
 	empty := filepath.Join(t.TempDir(), "ca.crt")
 	if err := os.WriteFile(empty, nil, 0o600); err != nil {
 		t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"quoin.dev/api/version"
-	"quoin.dev/pkg/errwriter"
+	"quoin.dev/pkg/human"
 	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/input/inputflag"
 	"quoin.dev/proxy/internal/stopsignal"
@@ -38,7 +38,7 @@ type app struct {
 
 // Run executes one command line and returns the exit code. A proxy runs until the context ends or a signal arrives.
 func Run(ctx context.Context, p Process) int {
-	out := &errwriter.Writer{To: p.Stdout}
+	out := &human.ErrWriter{To: p.Stdout}
 	p.Stdout = out
 	a := &app{Process: p, ctx: ctx}
 	root := a.rootCommand()

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"quoin.dev/server/internal/legacy/oldsettings"
 )
 
 // parseArguments is fs.Parse, but continues after an error. It returns one line for each wrong flag, so that one edit fixes them all.
@@ -42,8 +40,8 @@ func (c *Config) parseArguments(fs *flag.FlagSet, args []string) error {
 // unknownFlag consumes the flag in args[0] and its value. It accepts a flag of an older etcd. For any other, it returns the flag
 // package's error, with a "did you mean" hint if possible.
 func (c *Config) unknownFlag(fs *flag.FlagSet, name string, args []string, err error) ([]string, error) {
-	if slices.Contains(oldsettings.Names(), name) {
-		s, rest, err := oldsettings.CutFlag(args)
+	if slices.Contains(oldNames(), name) {
+		s, rest, err := cutOldFlag(args)
 		c.old = append(c.old, s)
 		return rest, err
 	}

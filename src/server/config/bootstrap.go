@@ -9,7 +9,6 @@ import (
 
 	"quoin.dev/pkg/clusterurl"
 	"quoin.dev/pkg/input"
-	"quoin.dev/server/internal/legacy/oldsettings"
 )
 
 // An unknown variable or key is normally ignored with a warning. That is unsafe if it was meant to say which cluster to join: each
@@ -33,7 +32,7 @@ func (c *Config) noteIgnored(fs *flag.FlagSet, name, flagName, value string, spe
 		value = plain
 	}
 	meant, _ := similar(fs, flagName)
-	old := oldsettings.Setting{Name: flagName, Value: value} // in another case or section
+	old := oldSetting{Name: flagName, Value: value} // in another case or section
 	switch {
 	case value == "":
 	case old.IsProxy() || old.IsDiscovery():

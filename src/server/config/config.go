@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"quoin.dev/server/audit"
-	"quoin.dev/server/internal/legacy/oldsettings"
 	"quoin.dev/server/logging"
 	"quoin.dev/storage/layout"
 )
@@ -88,8 +87,8 @@ type Config struct {
 	ignored      []ignoredSetting // see CheckBootstrap
 	bootstrapErr error            // see CheckBootstrap
 
-	old    []oldsettings.Setting // see translateOld
-	obeyed []obeyedSetting       // see NewerThan
+	old    []oldSetting    // see translateOld
+	obeyed []obeyedSetting // see NewerThan
 
 	emptyClientURLs bool // --advertise-client-urls was given without a value
 }

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"quoin.dev/pkg/input"
-	"quoin.dev/server/internal/legacy/oldsettings"
 )
 
 // parseFile reads a YAML or JSON file whose keys are flag names. Flags and environment variables are then ignored.
@@ -113,7 +112,7 @@ func (s fileSettings) apply(key string, value input.Node, misspelled bool) error
 	switch {
 	case value.Kind == input.Null: // sample files list keys without values
 		return nil
-	case s.keepIfOld(oldsettings.Key, strings.ToLower(key), strings.Join(all, ",")):
+	case s.keepIfOld(Key, strings.ToLower(key), strings.Join(all, ",")):
 		return nil
 	case f == nil && isSection(strings.ToLower(key)):
 		return fmt.Errorf(`%q is a section; expected indented "name: value" lines below it`, key)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"quoin.dev/pkg/input"
-	"quoin.dev/server/internal/legacy/oldsettings"
 )
 
 // A flagValue is a flag of a member. It reads its value with an input.Syntax, whether that comes from an argument, a
@@ -47,8 +46,8 @@ func (v flagValue) Set(s string) error {
 	if text == "" && v.needsValue() && !v.isText() { // templates render unset values as empty
 		return nil
 	}
-	if v.settings.keepIfOld(oldsettings.Flag, v.name, text) {
-		return v.Value.Set(oldsettings.CurrentValue(v.name)) // it still overrides an earlier flag
+	if v.settings.keepIfOld(Flag, v.name, text) {
+		return v.Value.Set(currentValueOfOld(v.name)) // it still overrides an earlier flag
 	}
 	if err := v.Value.Set(text); err != nil {
 		return v.explain(text, err)

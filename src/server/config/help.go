@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"quoin.dev/api/version"
-	"quoin.dev/pkg/errwriter"
+	"quoin.dev/pkg/human"
 	"quoin.dev/server/logging"
 )
 
@@ -77,7 +77,7 @@ func WriteHelp(w io.Writer) {
 // with the usage text, for a malformed command line. It is 1, with one log line, for invalid settings. It is also 1 if writing to
 // stdout fails.
 func Explain(err error, stdout, stderr io.Writer) int {
-	out := &errwriter.Writer{To: stdout}
+	out := &human.ErrWriter{To: stdout}
 	code := explain(err, out, stderr)
 	if err := out.Err(); err != nil && code == 0 {
 		fmt.Fprintln(stderr, err)

@@ -4,13 +4,11 @@ import (
 	"flag"
 	"maps"
 	"slices"
-
-	"quoin.dev/server/internal/legacy/oldsettings"
 )
 
 // keepIfOld reports whether a setting belongs to an older etcd, and keeps it for translateOld.
-func (c *Config) keepIfOld(source oldsettings.Source, name, value string) bool {
-	s := oldsettings.Setting{Source: source, Name: name, Value: value}
+func (c *Config) keepIfOld(source oldSource, name, value string) bool {
+	s := oldSetting{Source: source, Name: name, Value: value}
 	if s.IsOld() {
 		c.old = append(c.old, s)
 	}
@@ -19,7 +17,7 @@ func (c *Config) keepIfOld(source oldsettings.Source, name, value string) bool {
 
 // translateOld applies the old settings and lists them in one warning. It runs after all current settings are read.
 func (c *Config) translateOld(fs *flag.FlagSet) {
-	old := oldsettings.Effective(c.old)
+	old := effectiveOld(c.old)
 	c.old = nil
 	for _, s := range old {
 		if s.IsProxy() || s.IsDiscovery() {
@@ -36,7 +34,7 @@ func (c *Config) translateOld(fs *flag.FlagSet) {
 	}
 }
 
-// oldTarget implements oldsettings.Target.
+// oldTarget implements targetOfOld.
 type oldTarget struct {
 	*Config
 	flags *flag.FlagSet
@@ -47,11 +45,11 @@ func (t oldTarget) Has(name string) bool {
 	return isGate || t.explicit[name]
 }
 
-func (t oldTarget) Set(s oldsettings.Setting) error {
+func (t oldTarget) Set(s oldSetting) error {
 	before := *t.Config
 	before.explicit = maps.Clone(t.explicit)
 	value := t.flags.Lookup(s.Name).Value.(flagValue)
-	if s.Source == oldsettings.Key && value.isDuration() {
+	if s.Source == Key && value.isDuration() {
 		s.Value = fileSettings(t).duration(value, s.Value)
 	}
 	err := value.Set(s.Value)

@@ -6,8 +6,6 @@ import (
 	"reflect"
 	"strings"
 	"testing"
-
-	"quoin.dev/server/internal/legacy/oldsettings"
 )
 
 func TestAllWrongFlagsAreReportedAtOnce(t *testing.T) {
@@ -105,7 +103,7 @@ func TestOldSettingsKeepTheirMeaning(t *testing.T) {
 }
 
 func TestNoOldVariableOrKeyStopsAMember(t *testing.T) {
-	for _, name := range oldsettings.Names() {
+	for _, name := range oldNames() {
 		for _, value := range []string{"true", "0", "-1", "-1s", "default,stderr", `"x`} {
 			for spelling, text := range map[string]string{EnvName(name): "=" + value, name: ": '" + value + "'"} {
 				if got := fmt.Sprint(checked(t, spelling+text).Warnings); !strings.Contains(got, spelling+":") {

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"quoin.dev/pkg/input"
-	"quoin.dev/server/internal/legacy/oldsettings"
 )
 
 // ErrVersion is returned for --version: print version.Text and stop with success. For --help it is flag.ErrHelp.
@@ -175,9 +174,9 @@ func applyEnv(c *Config, fs *flag.FlagSet, env func(string) (string, bool)) erro
 	if env == nil {
 		return nil
 	}
-	for _, name := range oldsettings.Names() {
+	for _, name := range oldNames() {
 		value, _ := env(EnvName(name))
-		c.keepIfOld(oldsettings.Variable, name, value)
+		c.keepIfOld(Variable, name, value)
 	}
 	var first error
 	fs.VisitAll(func(f *flag.Flag) {
@@ -190,7 +189,7 @@ func applyEnv(c *Config, fs *flag.FlagSet, env func(string) (string, bool)) erro
 			// This flag is command-line only. UnknownEnv reports the variable.
 		case f.Name == versionFlag:
 			c.warn("cannot set special environment variable", "key", "ETCD_VERSION", "value", value)
-		case c.keepIfOld(oldsettings.Variable, f.Name, value):
+		case c.keepIfOld(Variable, f.Name, value):
 		case c.explicit[f.Name]:
 			first = &ConflictError{EnvName(f.Name)}
 		default:
@@ -222,7 +221,7 @@ func UnknownEnv(environ []string) []string {
 	_, r := newDefault()
 	known := map[string]bool{"ETCD_VERSION": true, archVariable: true}
 	r.fs.VisitAll(func(f *flag.Flag) { known[EnvName(f.Name)] = true })
-	for _, name := range oldsettings.Names() {
+	for _, name := range oldNames() {
 		known[EnvName(name)] = true
 	}
 	var unknown []string

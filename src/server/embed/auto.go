@@ -9,7 +9,7 @@ import (
 	"quoin.dev/api/rpctypes"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/request/rootuser"
+	"quoin.dev/server/internal/request/access"
 	"quoin.dev/server/member"
 )
 
@@ -19,7 +19,7 @@ var errAuthPending = errors.New(rpctypes.WaitingText + ": authentication is not 
 // prepareAuto checks --root-password-file, and creates the agent for --initial-cluster-state=auto.
 func (s *Server) prepareAuto() (err error) {
 	if path := s.cfg.Security.RootPasswordFile; path != "" {
-		if _, err := rootuser.Read(path); err != nil {
+		if _, err := access.ReadRootPassword(path); err != nil {
 			return fmt.Errorf("--root-password-file: %w", err)
 		}
 	}

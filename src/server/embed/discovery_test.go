@@ -20,7 +20,7 @@ import (
 	"quoin.dev/pkg/tlsfiles/certtest"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/discovery"
+	"quoin.dev/server/internal/cluster/bootstrap"
 	"quoin.dev/storage/state/membership"
 )
 
@@ -103,7 +103,7 @@ func TestThreeMembersFindEachOther(t *testing.T) {
 	// A fourth one is too late, and leaves nothing behind.
 	late := discovered(t, "late", endpoint, "t")
 	_, err := Start(late, zap.NewNop())
-	w.Expect(err).To(MatchError(discovery.ErrFull))
+	w.Expect(err).To(MatchError(bootstrap.ErrFull))
 	w.Expect(err).To(MatchError(HavePrefix("failed to join discovery cluster (discovery: cluster is full")))
 	w.Expect(os.ReadDir(late.DataDir)).To(BeEmpty())
 	// So is one of the three that has lost its data and may not rejoin, since it must not found what runs already.
@@ -120,8 +120,8 @@ func TestRefusalsOfARegistry(t *testing.T) {
 		"full/_config/size", "1", "full/members/1", "x=http://127.0.0.1:1",
 		"same/_config/size", "2", "same/members/1", "m=http://127.0.0.1:1")
 	for token, want := range map[string]error{
-		"none": discovery.ErrSizeNotFound, "letters": discovery.ErrBadSize, "zero": discovery.ErrBadSize, "negative": discovery.ErrBadSize,
-		"full": discovery.ErrFull, "same": discovery.ErrTaken,
+		"none": bootstrap.ErrSizeNotFound, "letters": bootstrap.ErrBadSize, "zero": bootstrap.ErrBadSize, "negative": bootstrap.ErrBadSize,
+		"full": bootstrap.ErrFull, "same": bootstrap.ErrTaken,
 	} {
 		t.Run(token, func(t *testing.T) {
 			w := NewWithT(t)
@@ -138,7 +138,7 @@ func TestRefusalsOfARegistry(t *testing.T) {
 		id := membership.FormatID(membership.FoundingID([]string{url}, "taken"))
 		write(t, c, "taken/_config/size", "2", "taken/members/"+id, "other="+url)
 		_, err := Start(cfg, zap.NewNop())
-		w.Expect(err).To(MatchError(discovery.ErrTaken))
+		w.Expect(err).To(MatchError(bootstrap.ErrTaken))
 		kept, err := c.Get(t.Context(), "/_etcd/registry/taken/members/"+id)
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Expect(string(kept.Kvs[0].Value)).To(Equal("other=" + url))
@@ -172,13 +172,13 @@ func TestRegistryWithTLS(t *testing.T) {
 	startServing(t, careless)
 
 	// One that trusts the roots of the system alone does not even report.
-	strict := discovery.Registry{Token: "strict", RequestTimeout: time.Second, RetryPause: time.Hour}
+	strict := bootstrap.Registry{Token: "strict", RequestTimeout: time.Second, RetryPause: time.Hour}
 	strict.Client, err = client.New(client.Config{Endpoints: []string{endpoint}, Logger: zap.NewNop()})
 	w.Expect(err).NotTo(HaveOccurred())
 	defer strict.Client.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
-	_, err = strict.Founders(ctx, discovery.Self{Name: "m", PeerURLs: []string{"http://127.0.0.1:1"}})
+	_, err = strict.Founders(ctx, bootstrap.Self{Name: "m", PeerURLs: []string{"http://127.0.0.1:1"}})
 	w.Expect(err).To(MatchError(context.DeadlineExceeded))
 	reports, err := c.Get(t.Context(), "/_etcd/registry/strict/members/", client.WithPrefix())
 	w.Expect(err).NotTo(HaveOccurred())
@@ -210,8 +210,8 @@ func TestRegistryWithServerName(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
-		r := discovery.Registry{Token: "t", RequestTimeout: timeout, RetryPause: time.Hour, Client: c}
-		_, err = r.Founders(ctx, discovery.Self{Name: "m", PeerURLs: []string{"http://127.0.0.1:1"}})
+		r := bootstrap.Registry{Token: "t", RequestTimeout: timeout, RetryPause: time.Hour, Client: c}
+		_, err = r.Founders(ctx, bootstrap.Self{Name: "m", PeerURLs: []string{"http://127.0.0.1:1"}})
 		w.Expect(err == nil).To(Equal(ok), "%s: %v", name, err)
 	}
 }
@@ -221,8 +221,8 @@ func TestFirstMembersFound(t *testing.T) {
 	w := NewWithT(t)
 	_, c := registry(t)
 	write(t, c, "t/_config/size", "2", "t/members/9", "garbage", "t/members/8", "a=http://127.0.0.1:1,b=http://127.0.0.1:2", "t/members/7", "first=http://127.0.0.1:3")
-	r := discovery.Registry{Token: "t", RequestTimeout: time.Minute, Client: c}
-	self := discovery.Self{Name: "me", PeerURLs: []string{"http://127.0.0.1:4", "http://127.0.0.1:5"}}
+	r := bootstrap.Registry{Token: "t", RequestTimeout: time.Minute, Client: c}
+	self := bootstrap.Self{Name: "me", PeerURLs: []string{"http://127.0.0.1:4", "http://127.0.0.1:5"}}
 	const founders = "first=http://127.0.0.1:3,me=http://127.0.0.1:4,me=http://127.0.0.1:5"
 	w.Expect(r.Founders(t.Context(), self)).To(Equal(founders))
 	write(t, c, "t/members/1", "late=http://127.0.0.1:6")
@@ -246,10 +246,10 @@ func TestRegistryIsAskedAgain(t *testing.T) {
 		return nil
 	}))
 	ctx, cancel := context.WithCancel(t.Context())
-	r := discovery.Registry{Token: "t", RequestTimeout: 10 * time.Millisecond, RetryPause: time.Millisecond, Client: c, Logger: logger}
+	r := bootstrap.Registry{Token: "t", RequestTimeout: 10 * time.Millisecond, RetryPause: time.Millisecond, Client: c, Logger: logger}
 	ended := make(chan error, 1)
 	go func() {
-		_, err := r.Founders(ctx, discovery.Self{Name: "m", PeerURLs: []string{"http://127.0.0.1:1"}})
+		_, err := r.Founders(ctx, bootstrap.Self{Name: "m", PeerURLs: []string{"http://127.0.0.1:1"}})
 		ended <- err
 	}()
 	for range 3 {

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"quoin.dev/server/internal/request/endless"
+	"quoin.dev/server/rpc"
 	"quoin.dev/server/rpc/overload"
 )
 
@@ -51,7 +51,7 @@ func (s *Server) finishingCalls() bool {
 // counted maintains finiteRequests and bridgedCalls.
 func (w *web) counted(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
-		if !endless.Call(r.URL.Path) {
+		if !rpc.IsEndless(r.URL.Path) {
 			w.finiteRequests.Add(1)
 			defer w.finiteRequests.Add(-1)
 			if overload.IsGRPC(r) || strings.HasPrefix(r.URL.Path, "/v3") {

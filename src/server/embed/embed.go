@@ -27,7 +27,6 @@ import (
 	"quoin.dev/server/metrics"
 	"quoin.dev/server/port/certs"
 	"quoin.dev/server/rpc"
-	"quoin.dev/server/tracing"
 )
 
 // Timeouts for startup, and for in-flight requests at shutdown.
@@ -64,7 +63,7 @@ type Server struct {
 	userMetrics prometheus.Gatherer
 	grpcOptions []grpc.ServerOption
 	services    func(*grpc.Server)
-	tracing     *tracing.Provider // nil if nothing is traced
+	tracing     *traceProvider // nil if nothing is traced
 	checks      metrics.Checks
 	peer        *http.Server
 	peerPort    member.PeerPort
@@ -206,7 +205,7 @@ func (s *Server) start(o Options) error {
 		}
 	}
 	if s.cfg.Tracing.Enabled {
-		if s.tracing, err = tracing.New(context.Background(), s.cfg.Tracing, s.logger); err != nil {
+		if s.tracing, err = newTraceProvider(context.Background(), s.cfg.Tracing, s.logger); err != nil {
 			return err
 		}
 	}

@@ -26,7 +26,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/pkg/testport"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/server/config"
 	"quoin.dev/server/member"
 )
@@ -177,7 +177,7 @@ func TestListenIsAllOrNothing(t *testing.T) {
 	w := NewWithT(t)
 	taken := listenLoopback(t)
 	defer taken.Close()
-	first := "http://" + testport.Unused(t)
+	first := "http://" + testkit.UnusedAddr(t)
 	for want, second := range map[string]string{
 		"address already in use":             "http://" + taken.Addr().String(),
 		"requires a TLS certificate and key": "https://127.0.0.1:0",

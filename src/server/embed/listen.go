@@ -13,9 +13,9 @@ import (
 
 	"quoin.dev/pkg/transport"
 
-	"quoin.dev/server/gate"
-	"quoin.dev/server/internal/base/timeouts"
+	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/limits/connlimit"
+	"quoin.dev/server/port/oneport"
 )
 
 // Handshake timeouts for new connections, as in etcd.
@@ -68,7 +68,7 @@ func listenAddrs(urls []url.URL) []*listenAddr {
 // listenOptions configure either the client or the peer listeners.
 type listenOptions struct {
 	tls       *tls.Config // nil: TLS URLs are an error
-	gate      gate.Options
+	gate      oneport.GateOptions
 	limiter   *connlimit.Limiter   // nil: no limit
 	inherited *inheritedSockets    // may be nil
 	sockets   transport.SocketOpts // for new listeners
@@ -78,7 +78,7 @@ func (s *Server) listenOptions(endpoint string, secure *tls.Config, timeout time
 	return listenOptions{
 		tls:       secure,
 		limiter:   limiter,
-		gate:      gate.Options{Endpoint: endpoint, Timeout: timeout, Logger: s.logger},
+		gate:      oneport.GateOptions{Endpoint: endpoint, Timeout: timeout, Logger: s.logger},
 		inherited: s.inherited,
 		sockets:   transport.SocketOpts{ReusePort: s.cfg.SocketReusePort, ReuseAddress: s.cfg.SocketReuseAddress},
 	}
@@ -88,7 +88,7 @@ func (s *Server) listenOptions(endpoint string, secure *tls.Config, timeout time
 func (s *Server) listenAll() (err error) {
 	clients := s.listenOptions("client", s.certs.Client(), clientGateTimeout, s.limits.client)
 	clients.gate.Tracker = s.certs.ClientFiles()
-	peers := s.listenOptions("peer", s.certs.Peer(), timeouts.Scale(peerGateTimeout, s.cfg.Raft.ElectionTimeout), s.limits.peer)
+	peers := s.listenOptions("peer", s.certs.Peer(), base.ScaleTimeout(peerGateTimeout, s.cfg.Raft.ElectionTimeout), s.limits.peer)
 	peers.gate.Tracker = s.certs.PeerFiles()
 	metrics := clients
 	metrics.limiter = s.limits.metric
@@ -132,7 +132,7 @@ func listen(urls []url.URL, how listenOptions) ([]net.Listener, error) {
 		} else if o.Endpoint == "client" {
 			o.Timeout = plainClientTimeout
 		}
-		open = append(open, gate.New(l, o))
+		open = append(open, oneport.NewGate(l, o))
 	}
 	return open, nil
 }

@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
-	"quoin.dev/pkg/testport"
+	"quoin.dev/pkg/testkit"
 )
 
 func TestSuccessorOpensNoPortWhileItWaits(t *testing.T) {
@@ -26,7 +26,7 @@ func TestSuccessorOpensNoPortWhileItWaits(t *testing.T) {
 		own, err := os.Stat(path)
 		w.Expect(err).NotTo(HaveOccurred())
 
-		next, metrics := *cfg, testport.Unused(t)
+		next, metrics := *cfg, testkit.UnusedAddr(t)
 		next.ListenMetricsURLs = urls("http://" + metrics)
 		core, logs := observer.New(zap.WarnLevel)
 		started := make(chan *Server, 1)

@@ -14,7 +14,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/meter"
-	"quoin.dev/pkg/testport"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/pkg/vfs"
 )
 
@@ -35,7 +35,7 @@ func (f heldFS) ReadDir(dir string) ([]fs.DirEntry, error) {
 func TestProbesPassAndClientsWaitDuringALongLoad(t *testing.T) {
 	t.Parallel()
 	w := NewWithT(t)
-	cfg, clients, probes := settings(t), testport.Unused(t), "http://"+testport.Unused(t)
+	cfg, clients, probes := settings(t), testkit.UnusedAddr(t), "http://"+testkit.UnusedAddr(t)
 	cfg.ListenClientURLs, cfg.ListenMetricsURLs = urls("http://"+clients), urls(probes)
 	tasks, held := meter.NewTasks(zap.NewNop()), make(chan struct{})
 	release := sync.OnceFunc(func() { close(held) })

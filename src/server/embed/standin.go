@@ -23,7 +23,6 @@ import (
 
 	"quoin.dev/pkg/scrape"
 	"quoin.dev/server/config"
-	"quoin.dev/server/gate"
 	"quoin.dev/server/internal/safety/repair"
 	"quoin.dev/server/member"
 	"quoin.dev/server/metrics"
@@ -165,7 +164,7 @@ func (s *Server) openStandIn() error {
 	serve := func(listeners []net.Listener, speak oneport.Options, handler http.Handler) {
 		server := s.newHTTPServer(&in.web, handler)
 		for _, l := range listeners {
-			s.servePort(&in.web, l.(*gate.Gate).Borrow(), speak, in.grpc, server)
+			s.servePort(&in.web, l.(*oneport.Gate).Borrow(), speak, in.grpc, server)
 		}
 	}
 	in.serveClients = sync.OnceFunc(func() {

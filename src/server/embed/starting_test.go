@@ -12,7 +12,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
-	"quoin.dev/pkg/testport"
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/pkg/tlsfiles/certtest"
 
 	"quoin.dev/server/config"
@@ -21,7 +21,7 @@ import (
 func TestMemberWithoutAQuorumTakesOnlyOperatorsUntilItHasJoined(t *testing.T) {
 	t.Parallel()
 	w, ca := NewWithT(t), certtest.New(t, "ca")
-	peers, leaf := []string{"http://" + testport.Unused(t), "http://" + testport.Unused(t)}, ca.Issue("server")
+	peers, leaf := []string{"http://" + testkit.UnusedAddr(t), "http://" + testkit.UnusedAddr(t)}, ca.Issue("server")
 	launch := func(name, peer string) *Server {
 		cfg := settings(t)
 		cfg.Name, cfg.Cluster.InitialCluster = name, "m0="+peers[0]+",m1="+peers[1]

@@ -199,7 +199,7 @@ func TestUnusedConnectionsOfAPoolStayOpen(t *testing.T) {
 // served beside them.
 func TestManySilentConnections(t *testing.T) {
 	if testing.Short() {
-		t.Skip("slow; with -short, package gate tests the bound")
+		t.Skip("slow; with -short, package oneport tests the bound")
 	}
 	w := NewWithT(t)
 	ca := certtest.New(t, "ca")

@@ -24,7 +24,7 @@ func (m *Member) Members() []membership.Member { return m.topology.Members() }
 // IsLearner reports whether this member has no vote.
 func (m *Member) IsLearner() bool { return m.store.Cluster().IsLearner(m.id) }
 
-// stalled implements topology.View.Stalled.
+// stalled implements leadership.Topology.Stalled.
 func (m *Member) stalled(id uint64) bool {
 	if id == m.id {
 		return m.health.Stalled()

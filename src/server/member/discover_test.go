@@ -11,7 +11,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/discovery/dnstest"
+	"quoin.dev/server/nettest"
 )
 
 // Three members find each other through SRV records. Each is configured only with its own address.
@@ -19,7 +19,7 @@ func TestBootstrapFromSRVRecords(t *testing.T) {
 	t.Parallel()
 	records := []net.SRV{{Target: "localhost", Port: 2000}, {Target: "localhost", Port: 2001}, {Target: "localhost", Port: 2002}}
 	// The server runs outside the bubble, whose clock its socket would stop.
-	dns, err := dnstest.Listen("127.0.0.1:0", dnstest.Zone{
+	dns, err := nettest.ListenDNS("127.0.0.1:0", nettest.Zone{
 		SRV: map[string][]net.SRV{"_etcd-server._tcp.quoin.test": records}, Host: map[string]string{"localhost": "127.0.0.1"},
 	})
 	noError(t, err)

@@ -10,9 +10,9 @@ import (
 	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/data/snapshotter"
 	"quoin.dev/server/internal/request/proposal"
-	"quoin.dev/server/internal/safety/clustercheck"
 	"quoin.dev/server/internal/safety/compare"
 	"quoin.dev/server/internal/safety/fence"
+	"quoin.dev/server/internal/safety/miswired"
 	"quoin.dev/storage/backend"
 )
 
@@ -39,7 +39,7 @@ var (
 	// ErrDiffers means that this member's data differs from its peers'. Disarming the alarm or installing a snapshot clears it.
 	ErrDiffers = errs.ErrDiffers
 	// ErrOtherCluster means that there is no leader because voters belong to another cluster. An election clears it.
-	ErrOtherCluster = clustercheck.ErrOtherCluster
+	ErrOtherCluster = miswired.ErrOtherCluster
 	// ErrRejoining means that the data directory was emptied or rolled back. It clears when the member has caught up and votes again.
 	ErrRejoining = fence.ErrRejoining
 	// ErrDiverged means that this member has data that its peers lack or contradict. An operator has to choose between them.

@@ -21,11 +21,9 @@ import (
 	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/base/stats"
+	"quoin.dev/server/internal/cluster/bootstrap"
 	"quoin.dev/server/internal/cluster/clusterversion"
-	"quoin.dev/server/internal/cluster/join"
-	"quoin.dev/server/internal/cluster/readiness"
 	"quoin.dev/server/internal/cluster/reconfig"
-	"quoin.dev/server/internal/cluster/topology"
 	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/consensus/peer"
 	"quoin.dev/server/internal/consensus/peerhttp"
@@ -37,8 +35,6 @@ import (
 	"quoin.dev/server/internal/data/space"
 	"quoin.dev/server/internal/data/store"
 	"quoin.dev/server/internal/data/volume"
-	"quoin.dev/server/internal/disk/catchup"
-	"quoin.dev/server/internal/disk/quota"
 	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/internal/limits/memlimit"
 	"quoin.dev/server/internal/request/access"
@@ -48,7 +44,6 @@ import (
 	"quoin.dev/server/internal/request/mixed"
 	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/server/internal/request/redirect"
-	"quoin.dev/server/internal/safety/clustercheck"
 	"quoin.dev/server/internal/safety/compare"
 	"quoin.dev/server/internal/safety/fence"
 	"quoin.dev/server/internal/safety/miswired"
@@ -149,7 +144,7 @@ type Member struct {
 	transport  *peer.Transport
 	peers      peerhttp.Client
 	forwarder  peerhttp.Client // for what clients make this member ask the leader
-	topology   topology.View
+	topology   leadership.Topology
 	tracker    *leadership.Tracker
 	leadership *leadership.Controller
 	links      *reconfig.Links
@@ -158,11 +153,11 @@ type Member struct {
 	// The request path.
 	reads     *readindex.Barrier
 	proposer  *proposal.Proposer
-	quota     *quota.Quota
+	quota     *space.Quota
 	applier   *applier.Applier
 	snapshots *snapshotter.Snapshotter
-	catchup   *catchup.Sender
-	publisher *join.Publisher
+	catchup   *snapshotter.CatchupSender
+	publisher *bootstrap.Publisher
 
 	// Services on top of it.
 	access   *access.Guard
@@ -177,12 +172,12 @@ type Member struct {
 	monitor      *health.Monitor
 	redirects    *redirect.Monitor
 	checker      *compare.Checker
-	clusterCheck *clustercheck.Checker
+	clusterCheck *miswired.ClusterChecker
 	standing     *standing.Keeper
 	mixed        *mixed.Peers
 	withheld     sync.Map // by follower: the applied index at which its last snapshot was withheld
 	addresses    *miswired.AddressChecker
-	readiness    *readiness.Checker
+	readiness    *reconfig.ReadinessChecker
 	supervised   atomic.Bool // Supervise was called
 }
 

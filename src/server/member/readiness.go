@@ -5,14 +5,14 @@ import (
 	"time"
 
 	"quoin.dev/pkg/sleep"
-	"quoin.dev/server/internal/cluster/readiness"
+	"quoin.dev/server/internal/cluster/reconfig"
 )
 
 // readinessPoll is the time between two probes of the peers.
 const readinessPoll = 500 * time.Millisecond
 
 func (m *Member) wireReadiness() {
-	m.readiness = &readiness.Checker{
+	m.readiness = &reconfig.ReadinessChecker{
 		Config: m.cfg, FS: m.dir.FS, Topology: m.topology, Peers: m.peers, Started: time.Now(),
 		Rejoining: m.fence.PeerRejoining, LastFailure: m.transport.LastFailure,
 	}

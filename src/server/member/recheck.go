@@ -24,7 +24,7 @@ type recheckResponse struct {
 	Fenced bool `json:"fenced"`
 }
 
-// raiseCorrupt is corrupt.Host.Alarm. The alarm blocks the writes of the majority too, so it is not raised for a member that has taken
+// raiseCorrupt is compare.Host.Alarm. The alarm blocks the writes of the majority too, so it is not raised for a member that has taken
 // itself out of service.
 func (m *Member) raiseCorrupt(ctx context.Context, member uint64) error {
 	switch {

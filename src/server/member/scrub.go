@@ -6,15 +6,15 @@ import (
 
 	"quoin.dev/pkg/damage"
 
-	"quoin.dev/server/internal/safety/scrub"
+	"quoin.dev/server/internal/safety/repair"
 	"quoin.dev/storage/backend"
 )
 
 // boundInterval is how far the WAL's record of its synced position may lag behind after a power loss.
 const boundInterval = time.Second
 
-func (m *Member) newScrubber() *scrub.Scrubber {
-	return &scrub.Scrubber{
+func (m *Member) newScrubber() *repair.Scrubber {
+	return &repair.Scrubber{
 		ID: m.id, Interval: m.cfg.Storage.ScrubInterval, Logger: m.logger, Repairs: m.repairs, WAL: m.dir.WAL,
 		Database: func(ctx context.Context, bytesPerSecond int64) error {
 			return m.store.WithBackend(func(b *backend.Backend) error { return b.Scrub(ctx, bytesPerSecond) })

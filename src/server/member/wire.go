@@ -12,11 +12,10 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/internal/base/applied"
+	"quoin.dev/server/internal/base"
+	"quoin.dev/server/internal/cluster/bootstrap"
 	"quoin.dev/server/internal/cluster/clusterversion"
-	"quoin.dev/server/internal/cluster/join"
 	"quoin.dev/server/internal/cluster/reconfig"
-	"quoin.dev/server/internal/cluster/topology"
 	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/consensus/peer"
 	"quoin.dev/server/internal/consensus/peerhttp"
@@ -97,7 +96,7 @@ func (m *Member) wireStore(o Options) error {
 	databaseDir := sync.OnceValue(m.databaseDir) // at the first flush, when the file is open
 	m.store = store.New(store.Deps{
 		Config: m.cfg, Logger: m.logger, Meter: m.meter.Meter, OnFatal: m.fatal, PendingBytes: cmp.Or(o.PendingBytes, m.shares.WriteBufferBytes),
-		Applied: new(applied.Index), Clock: lease.NewClock(), Auth: auth.New(m.tokens), Watches: watch.New(m.logger), Loader: o.loader,
+		Applied: new(base.AppliedIndex), Clock: lease.NewClock(), Auth: auth.New(m.tokens), Watches: watch.New(m.logger), Loader: o.loader,
 		FS: o.DataFS, StallBytes: m.shares.StallBytes, AwaitLog: m.awaitSynced,
 		Transfers:    &m.transfers,
 		RequireSpace: func(bytes int64) bool { return m.reserve.Require(databaseDir(), bytes) },
@@ -129,7 +128,7 @@ func (m *Member) walOptions(o Options) wal.Options {
 }
 
 func (m *Member) openDirectory(o Options) (err error) {
-	finder := join.Finder{Config: m.cfg, Logger: m.logger, Resolver: o.Resolver, Client: m.peers.HTTP}
+	finder := bootstrap.Finder{Config: m.cfg, Logger: m.logger, Resolver: o.Resolver, Client: m.peers.HTTP}
 	finder.Auto = func(ownID uint64) (membership.Identity, error) { return o.Auto.Find(o.Context, ownID) }
 	m.dir, err = datadir.Open(datadir.Deps{
 		Config: m.cfg, Logger: m.logger, SnapMeter: m.meter.Snap, Store: m.store, FS: o.DataFS, WALOptions: m.walOptions(o), Aside: m.aside,
@@ -140,7 +139,7 @@ func (m *Member) openDirectory(o Options) (err error) {
 		PeerVersion:  func(url string) string { return m.peers.Version(o.Context, url).Server },
 		PeerIsDown:   func(urls []string) bool { return m.peerIsDown(o.Context, urls) },
 		CheckCluster: func(id, clusterID uint64) error {
-			disconnected := topology.View{ID: id, Cluster: m.store.Cluster, ActiveSince: func(uint64) time.Time { return time.Time{} }}
+			disconnected := leadership.Topology{ID: id, Cluster: m.store.Cluster, ActiveSince: func(uint64) time.Time { return time.Time{} }}
 			return m.newClusterCheck(clusterID, disconnected).CheckDirectory()
 		},
 	})
@@ -182,7 +181,7 @@ func (m *Member) wireApplier() {
 		AfterBytes: m.shares.SnapshotAfterBytes, CatchupBytes: m.shares.CatchupBytes, StallBytes: m.shares.StallBytes,
 		SegmentBytes: cmp.Or(m.dir.WALOptions.SegmentBytes, wal.DefaultSegmentBytes), OnRelease: m.dir.FreeSpace, Lacks: m.followerLacks,
 	}
-	m.publisher = &join.Publisher{
+	m.publisher = &bootstrap.Publisher{
 		ID: m.id, ClusterID: m.clusterID, Config: m.cfg, Logger: m.logger, Stopper: m.stopper, Proposer: m.proposer,
 		AwaitVote: m.fence.AwaitVote, Reads: m.reads, Dialect: m.proposer.Dialect,
 		AwaitSynced: func() error { return m.node.AwaitSynced(m.store.Applied.Load()) },

@@ -11,7 +11,7 @@ import (
 	"quoin.dev/server/internal/cluster/autocluster"
 	"quoin.dev/server/internal/consensus/peer"
 	"quoin.dev/server/internal/consensus/peerhttp"
-	"quoin.dev/server/internal/request/rootuser"
+	"quoin.dev/server/internal/request/access"
 )
 
 // AutoCluster implements --initial-cluster-state=auto for one start of a member. The caller creates it, because its peers must
@@ -86,5 +86,5 @@ func (m *Member) keepRootUser() {
 	if path == "" || m.stopper.Await(context.Background(), m.ready) != nil {
 		return
 	}
-	rootuser.Keeper{Path: path, Timeout: 2 * m.cfg.RequestTimeout(), Guard: m.access, Logger: m.logger}.Run(m.stopper.Context())
+	access.RootKeeper{Path: path, Timeout: 2 * m.cfg.RequestTimeout(), Guard: m.access, Logger: m.logger}.Run(m.stopper.Context())
 }

@@ -6,11 +6,11 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/server/internal/data/datadir"
-	"quoin.dev/server/internal/disk/catchup"
+	"quoin.dev/server/internal/data/snapshotter"
 )
 
 func (m *Member) wireCatchup() {
-	m.catchup = &catchup.Sender{
+	m.catchup = &snapshotter.CatchupSender{
 		Logger: m.logger.WithOptions(zap.WrapCore(twentyEachMinute)), Stopper: m.stopper, Node: m.node, Log: m.dir.Log, WAL: m.dir.WAL,
 		Heartbeat: m.cfg.Raft.HeartbeatInterval, InflightBytes: m.shares.PeerBytes,
 		MaxBytes: m.maxCatchupBytes, Send: m.transport.Send, SendSnapshot: m.sendUndisputed,

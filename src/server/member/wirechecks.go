@@ -11,11 +11,11 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/base/health"
-	"quoin.dev/server/internal/cluster/topology"
+	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/server/internal/request/redirect"
-	"quoin.dev/server/internal/safety/clustercheck"
 	"quoin.dev/server/internal/safety/compare"
+	"quoin.dev/server/internal/safety/miswired"
 	"quoin.dev/server/internal/safety/standing"
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/state/apply"
@@ -38,8 +38,8 @@ func (m *Member) wireChecks() {
 	m.checker = m.newCorruptionCheck()
 }
 
-func (m *Member) newClusterCheck(clusterID uint64, view topology.View) *clustercheck.Checker {
-	return &clustercheck.Checker{
+func (m *Member) newClusterCheck(clusterID uint64, view leadership.Topology) *miswired.ClusterChecker {
+	return &miswired.ClusterChecker{
 		ID: view.ID, ClusterID: clusterID, Config: m.cfg, Logger: m.logger,
 		Topology: view, Tracker: m.tracker, Health: m.health, Peers: m.peers,
 	}

@@ -14,7 +14,7 @@ import (
 	"quoin.dev/api/version"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/cluster/topology"
+	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/consensus/peer"
 	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/server/internal/consensus/raftnode"
@@ -36,7 +36,7 @@ func (m *Member) wireTransport(c peer.Config) {
 	c.ProcessNeverBlocks = true
 	c.AwaitCapacity = func(ctx context.Context) { m.node.AwaitCapacity(ctx) }
 	m.transport = peer.New(c)
-	m.topology = topology.View{ID: m.id, Cluster: m.store.Cluster, ActiveSince: m.activeSince, Stalled: m.stalled}
+	m.topology = leadership.Topology{ID: m.id, Cluster: m.store.Cluster, ActiveSince: m.activeSince, Stalled: m.stalled}
 }
 
 // twentyEachMinute logs each message at most twenty times per minute. A member of another cluster is rejected every 100 ms.

@@ -6,21 +6,19 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/compactor"
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/server/internal/data/space"
-	"quoin.dev/server/internal/disk/quota"
 	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/mvcc"
 )
 
-func (m *Member) newQuota() *quota.Quota {
-	return quota.New(quota.Options{
+func (m *Member) newQuota() *space.Quota {
+	return space.NewQuota(space.QuotaOptions{
 		LimitBytes: m.cfg.Storage.Quota(), Stopper: m.stopper,
-		Database: func() quota.Database {
+		Database: func() space.Database {
 			_, b := m.store.Current()
 			return b
 		},
@@ -72,13 +70,13 @@ func (m *Member) disarmNoSpace(ctx context.Context, member uint64) (bool, error)
 // runCompactor implements --auto-compaction-retention.
 func (m *Member) runCompactor() {
 	ctx := m.stopper.Context()
-	s := compactor.Store{Leads: m.leads, Revision: m.Revision, Compact: m.compactAt, Logger: m.logger}
+	s := space.CompactedStore{Leads: m.leads, Revision: m.Revision, Compact: m.compactAt, Logger: m.logger}
 	switch c := m.cfg.Compaction; {
 	case c.Period > 0:
 		s.Saved, _ = layout.RevisionAges.Read(m.dir.FS, m.cfg.MemberDir())
 		s.Save = func(data []byte) error { return layout.RevisionAges.Write(m.dir.FS, m.cfg.MemberDir(), data) }
-		compactor.Periodic(ctx, s, c.Period)
+		space.CompactPeriodically(ctx, s, c.Period)
 	case c.Revisions > 0:
-		compactor.Revisions(ctx, s, c.Revisions)
+		space.CompactRevisions(ctx, s, c.Revisions)
 	}
 }

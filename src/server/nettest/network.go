@@ -1,4 +1,4 @@
-// Package nettest is a network inside one process, with links that can be cut, broken and delayed.
+// Package nettest is a network inside one process, with links that can be cut, broken and delayed, and a DNS server.
 //
 // Its connections have a buffer like a socket's, honour deadlines, and wait only in ways that a testing/synctest bubble
 // understands, so that clusters of members can be tested in simulated time. Everything of one network must be created

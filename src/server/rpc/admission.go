@@ -16,7 +16,6 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/internal/limits/budget"
-	"quoin.dev/server/internal/request/endless"
 )
 
 var epoch = time.Now()
@@ -47,7 +46,7 @@ func (a *admission) RegisterService(service *grpc.ServiceDesc, server any) {
 	for i, m := range wrapped.Methods {
 		name := "/" + service.ServiceName + "/" + m.MethodName
 		wrapped.Methods[i].Handler = a.unary(name, m.Handler)
-		if !endless.Call(name) {
+		if !IsEndless(name) {
 			a.finite[name] = directMethod{server, wrapped.Methods[i].Handler}
 		}
 	}
@@ -67,7 +66,7 @@ func lifetimeOf(method string) budget.Lifetime {
 		pb.Maintenance_Hash_FullMethodName, pb.Maintenance_HashKV_FullMethodName:
 		return budget.Local
 	}
-	if endless.Call(method) {
+	if IsEndless(method) {
 		return budget.Endless
 	}
 	return budget.NeedsQuorum

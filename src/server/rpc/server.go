@@ -82,7 +82,7 @@ func NewServer(m *member.Member, o Options) *grpc.Server {
 	return s
 }
 
-// NewServerWithShortcut is NewServer, and also returns gateway.Options.Shortcut. That is nil if an option needs gRPC to see every call.
+// NewServerWithShortcut is NewServer, and also returns jsonapi.Options.Shortcut. That is nil if an option needs gRPC to see every call.
 func NewServerWithShortcut(m *member.Member, o Options) (*grpc.Server, grpc.UnaryClientInterceptor) {
 	if o.Meter == nil {
 		o.Meter = NewMeter(false)

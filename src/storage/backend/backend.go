@@ -14,7 +14,6 @@ import (
 
 	"quoin.dev/pkg/damage"
 	"quoin.dev/storage/internal/boltfile"
-	"quoin.dev/storage/internal/pace"
 )
 
 // Defaults of Options; the first two are etcd's.
@@ -152,7 +151,7 @@ type Backend struct {
 
 	kick, stop, done chan struct{}
 
-	deletions *pace.Pacer // flusher only
+	deletions *Pacer // flusher only
 
 	beforeWrite func() // test hook: called by the flusher before it writes a transaction
 }

@@ -12,7 +12,6 @@ import (
 	"quoin.dev/pkg/meter"
 	"quoin.dev/pkg/vfs"
 	"quoin.dev/storage/internal/boltfile"
-	"quoin.dev/storage/internal/pace"
 )
 
 // Damage returns the first damage that any operation has found, or nil. It takes no lock.
@@ -41,7 +40,7 @@ const scrubStepBytes = 256 << 10
 func (b *Backend) Scrub(ctx context.Context, bytesPerSecond int64) error {
 	s := scrub{b: b, buffer: make([]byte, scrubStepBytes)}
 	defer s.close()
-	pacer := pace.New(b.clientLoad)
+	pacer := newPacer(b.clientLoad)
 	var at atomic.Int64
 	defer b.o.Meter.Tasks.Begin("scrub", meter.Bytes, func() (int64, int64) { return at.Load(), b.Size() }).End()
 	for ; ; at.Add(scrubStepBytes) {

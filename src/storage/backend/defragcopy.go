@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"quoin.dev/pkg/vfs"
-	"quoin.dev/storage/internal/pace"
 )
 
 // Sizes and times of a defragmentation.
@@ -32,7 +31,7 @@ type defragCopy struct {
 	err     atomic.Pointer[error]
 
 	// These belong to the goroutine that copies.
-	pacer         *pace.Pacer
+	pacer         *Pacer
 	unsyncedBytes int64
 
 	// flushing blocks the flusher while the copy switches from building to mirroring. The flusher also holds it while it
@@ -48,7 +47,7 @@ func (b *Backend) newDefragCopy() (*defragCopy, error) {
 	if err := b.o.requestFreeSpace(b.SizeInUse(), 0); err != nil {
 		return nil, err
 	}
-	t := &defragCopy{b: b, path: scratchPath(b.o.Path), swapped: make(chan error, 1), pacer: pace.New(b.reclaimLoad)}
+	t := &defragCopy{b: b, path: scratchPath(b.o.Path), swapped: make(chan error, 1), pacer: newPacer(b.reclaimLoad)}
 	b.mu.Lock()
 	b.mirrored = t
 	b.mu.Unlock()

@@ -4,8 +4,6 @@ import (
 	"context"
 	"math"
 	"time"
-
-	"quoin.dev/storage/internal/pace"
 )
 
 /*
@@ -93,10 +91,10 @@ func (b *Backend) awaitDue() bool {
 	}
 }
 
-// clientLoad is the pace.Load of work that is never urgent.
+// clientLoad is the DiskLoad of work that is never urgent.
 func (b *Backend) clientLoad() (writes uint64, urgent bool) { return b.batches(), false }
 
-// reclaimLoad is the pace.Load of work that frees space.
+// reclaimLoad is the DiskLoad of work that frees space.
 func (b *Backend) reclaimLoad() (writes uint64, urgent bool) {
 	quota := b.o.QuotaBytes
 	return b.batches(), quota > 0 && (b.SizeInUseAhead() >= quota/100*hurryPercent || b.Size() >= quota)
@@ -108,7 +106,7 @@ func (b *Backend) deletionBudget(j job) budget {
 		return budget{}
 	}
 	if b.deletions == nil || b.deletions.Stale() {
-		b.deletions = pace.New(b.reclaimLoad)
+		b.deletions = newPacer(b.reclaimLoad)
 	}
 	// The share of the new rows keeps a compaction ahead of heavy writes: it frees four times their size in whole pages. A larger share
 	// would feed back, since a long transaction collects more rows for the next. bbolt holds all rewritten pages in memory.

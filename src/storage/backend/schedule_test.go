@@ -8,8 +8,6 @@ import (
 	"time"
 
 	. "github.com/onsi/gomega"
-
-	"quoin.dev/storage/internal/pace"
 )
 
 // addRows commits a row of each size, and returns their keys.
@@ -158,7 +156,7 @@ func pausedDeletions(t *testing.T, o Options) *Backend {
 	b := open(t, o)
 	flushMarkedRows(t, b)
 	synctest.Wait()
-	b.deletions = pace.New(b.reclaimLoad)
+	b.deletions = newPacer(b.reclaimLoad)
 	time.Sleep(deletionPause) // stands for a slow transaction, since I/O takes no simulated time
 	b.Put(Meta, []byte("announcement"), nil)
 	b.PutLater(Meta, []byte("started"), nil)

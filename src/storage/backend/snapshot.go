@@ -16,7 +16,6 @@ import (
 
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/meter"
-	"quoin.dev/storage/internal/pace"
 )
 
 // Snapshot reads a consistent copy of the file, as of the last flush.
@@ -36,9 +35,9 @@ type Snapshot struct {
 	opened       time.Time
 	size         int64
 	applied      Applied
-	spillAtBytes int64       // file size above which the snapshot spills
-	pacer        *pace.Pacer // of Read
-	nextRead     time.Time   // the end of its pause, which the caller may spend on sending
+	spillAtBytes int64     // file size above which the snapshot spills
+	pacer        *Pacer    // of Read
+	nextRead     time.Time // the end of its pause, which the caller may spend on sending
 
 	sentBytes atomic.Int64 // at, for those who must not wait for a read
 	task      *meter.Task
@@ -83,7 +82,7 @@ func (b *Backend) snapshotOf(v *View) (*Snapshot, error) {
 		return nil, cmp.Or(v.Err(), corruptError(b.o.Path, err))
 	}
 	s := &Snapshot{b: b, opened: time.Now(), tx: v.tx, size: v.tx.tx.Size(), applied: applied} // takes over the view's reference
-	s.pacer = pace.New(b.clientLoad)
+	s.pacer = newPacer(b.clientLoad)
 	s.task = b.o.Meter.Tasks.Begin("snapshot transfer", meter.Bytes, func() (int64, int64) { return s.sentBytes.Load(), s.size })
 	s.spillAtBytes = s.size + b.o.SnapshotSlackBytes
 	if b.o.SnapshotSlackBytes == 0 {
@@ -276,7 +275,7 @@ func (s *Snapshot) copyRest(file io.ReaderAt, from, downloads int64) (*os.File, 
 		return nil, err
 	}
 	// The file grows until the spill ends, and a remap may be waiting for it. So it takes short steps, but does not pause.
-	pacer := pace.New(s.b.clientLoad)
+	pacer := newPacer(s.b.clientLoad)
 	for at < s.size && err == nil && !s.isClosed() {
 		// Spills that began later take the same space. Downloads count them, so they give way before a peer's transfer does.
 		if unwrittenBytes = s.size - at; downloads > 0 {

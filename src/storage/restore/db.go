@@ -7,8 +7,8 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/storage/backend"
-	"quoin.dev/storage/roster"
 	"quoin.dev/storage/schema"
+	"quoin.dev/storage/state/membership"
 )
 
 // firstTerm is the term of the entries that add the initial members.
@@ -35,8 +35,8 @@ func (m *Member) writeDB(name string, source Source) (err error) {
 	}
 	for _, peer := range m.initialMembers {
 		schema.PutMember(b, peer)
-		m.Logger.Info("added member", zap.String("cluster-id", roster.FormatID(m.cluster)), zap.String("local-member-id", "0"),
-			zap.String("added-peer-id", roster.FormatID(peer.ID)), zap.Strings("added-peer-peer-urls", peer.PeerURLs),
+		m.Logger.Info("added member", zap.String("cluster-id", membership.FormatID(m.cluster)), zap.String("local-member-id", "0"),
+			zap.String("added-peer-id", membership.FormatID(peer.ID)), zap.Strings("added-peer-peer-urls", peer.PeerURLs),
 			zap.Bool("added-peer-is-learner", peer.IsLearner))
 	}
 	b.CommitNewLog(backend.Applied{Index: uint64(len(m.initialMembers)), Term: firstTerm, ConfState: m.confState()})
@@ -49,7 +49,7 @@ func (m *Member) clearAlarms(v schema.Reader, b *backend.Backend) error {
 	for _, a := range alarms {
 		schema.DeleteAlarm(b, a)
 		m.Logger.Info("cleared an alarm that was stored in the snapshot",
-			zap.Stringer("alarm", a.GetAlarm()), zap.String("member-id", roster.FormatID(a.GetMemberID())))
+			zap.Stringer("alarm", a.GetAlarm()), zap.String("member-id", membership.FormatID(a.GetMemberID())))
 	}
 	return err
 }
@@ -67,5 +67,5 @@ func (m *Member) bump(b *backend.Backend, latest int64) error {
 }
 
 func (m *Member) confState() *raftpb.ConfState {
-	return &raftpb.ConfState{Voters: roster.IDs(m.initialMembers)}
+	return &raftpb.ConfState{Voters: membership.IDs(m.initialMembers)}
 }

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"quoin.dev/pkg/vfs"
-	"quoin.dev/pkg/volumeroot"
+	"quoin.dev/storage/layout"
 )
 
 // checkEmpty returns an error if dir/subdir is not empty. subdir may be "", and flag names dir in the error. It ignores the paths
@@ -24,7 +24,7 @@ func checkEmpty(flag, dir, subdir string, except ...string) error {
 	if err != nil {
 		return fmt.Errorf("%s %q not empty or could not be read: %w", flag, dir, err)
 	}
-	for _, name := range volumeroot.Foreign(entries) {
+	for _, name := range layout.ForeignEntries(entries) {
 		name = filepath.Join(subdir, name)
 		path := filepath.Join(dir, name)
 		if slices.ContainsFunc(except, func(other string) bool { return path == filepath.Clean(other) }) {

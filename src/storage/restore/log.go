@@ -7,8 +7,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/storage/roster"
 	"quoin.dev/storage/snap"
+	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
 )
 
@@ -21,7 +21,7 @@ func (m *Member) writeWAL(snapDir string) (err error) {
 	}
 	var entries []*raftpb.Entry
 	for i, peer := range m.initialMembers {
-		change, err := proto.Marshal(roster.AddChange(peer))
+		change, err := proto.Marshal(membership.AddChange(peer))
 		if err != nil {
 			return err
 		}
@@ -47,7 +47,7 @@ func (m *Member) writeWAL(snapDir string) (err error) {
 		return err
 	}
 	err = dir.Save(&raftpb.Snapshot{
-		Data:     roster.EncodeImage(m.initialMembers, nil, ""),
+		Data:     membership.EncodeImage(m.initialMembers, nil, ""),
 		Metadata: &raftpb.SnapshotMetadata{Index: new(last), Term: new(uint64(firstTerm)), ConfState: m.confState()},
 	})
 	if err != nil {

@@ -22,7 +22,7 @@ import (
 	"quoin.dev/pkg/vfs"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/layout"
-	"quoin.dev/storage/roster"
+	"quoin.dev/storage/state/membership"
 )
 
 // Options describe the member, and are named like its flags.
@@ -51,8 +51,8 @@ const (
 // Member describes the member to restore and its directories.
 type Member struct {
 	Options
-	initialMembers  []roster.Member
-	self            roster.Member
+	initialMembers  []membership.Member
+	self            membership.Member
 	cluster         uint64
 	memberDir       string // DATADIR/member
 	memberDirExists bool   // memberDir exists (emptied, or a volume root), or will because WALDir is inside it
@@ -131,18 +131,18 @@ func (m *Member) planDirs() (*Member, error) {
 
 // parseInitialCluster parses the initial members and finds this member among them.
 func (m *Member) parseInitialCluster() (err error) {
-	if m.initialMembers, err = roster.ParseFounders(m.InitialCluster, m.Token); err != nil {
+	if m.initialMembers, err = membership.ParseInitialCluster(m.InitialCluster, m.Token); err != nil {
 		return fmt.Errorf("--initial-cluster: %w; want NAME=http://HOST:PORT,NAME=http://HOST:PORT", err)
 	}
 	advertised, err := clusterurl.ParseList(m.PeerURLs)
 	if err != nil {
 		return fmt.Errorf("--initial-advertise-peer-urls: %w; want http://HOST:PORT", err)
 	}
-	i := slices.IndexFunc(m.initialMembers, func(f roster.Member) bool { return f.Name == m.Name })
+	i := slices.IndexFunc(m.initialMembers, func(f membership.Member) bool { return f.Name == m.Name })
 	if i < 0 {
 		return fmt.Errorf("couldn't find local name %q in the initial cluster configuration: it is %s", m.Name, m.InitialCluster)
 	}
-	m.self, m.cluster = m.initialMembers[i], roster.ClusterID(roster.IDs(m.initialMembers))
+	m.self, m.cluster = m.initialMembers[i], membership.ClusterID(membership.IDs(m.initialMembers))
 	return m.compareURLs(advertised)
 }
 

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/pkg/vfs"
-	"quoin.dev/pkg/volumeroot"
+	"quoin.dev/storage/layout"
 )
 
 const (
@@ -53,7 +53,7 @@ func prepareDir(dir string, fsys vfs.FS) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range volumeroot.Foreign(entries) {
+	for _, name := range layout.ForeignEntries(entries) {
 		switch {
 		case slices.Contains(LineageFiles[:], name), name == SyncedFile:
 			if err := errors.Join(fsys.Remove(filepath.Join(dir, name)), fsys.SyncDir(dir)); err != nil {

@@ -9,7 +9,7 @@ import (
 
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/v2layout"
-	"quoin.dev/utl/v2store"
+	"quoin.dev/utl/internal/inspect"
 )
 
 func (a *app) exportV2Command() *cobra.Command {
@@ -33,7 +33,7 @@ func (a *app) exportV2Command() *cobra.Command {
 			lines := json.NewEncoder(out)
 			lines.SetEscapeHTML(false)
 			var outErr error
-			err := v2store.Read(memberSubdir(args[0], layout.Snap), walDir, func(e v2layout.Exported) error {
+			err := inspect.ReadV2Keys(memberSubdir(args[0], layout.Snap), walDir, func(e v2layout.Exported) error {
 				outErr = lines.Encode(e)
 				return outErr
 			})

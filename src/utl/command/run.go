@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.uber.org/zap"
 
-	"quoin.dev/pkg/errwriter"
+	"quoin.dev/pkg/human"
 	"quoin.dev/pkg/input/inputflag"
 	"quoin.dev/pkg/plain"
 	"quoin.dev/pkg/vfs"
@@ -44,7 +44,7 @@ type app struct {
 
 // Run executes one command line and returns the exit code of the process.
 func Run(ctx context.Context, p Process) int {
-	out := &errwriter.Writer{To: p.Stdout}
+	out := &human.ErrWriter{To: p.Stdout}
 	p.Stdout = out
 	a := &app{Process: p, ctx: ctx, logger: newLogger(p.Stderr)}
 	root := a.rootCommand()

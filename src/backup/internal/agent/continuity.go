@@ -24,7 +24,6 @@ import (
 
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/backup/internal/increment"
-	"quoin.dev/backup/internal/source"
 )
 
 const (
@@ -42,8 +41,8 @@ const (
 type witness struct {
 	*session
 	arrived     time.Time        // when the last batch was accepted
-	current     source.Trail     // up to that batch
-	flushed     *source.Trail    // at the last increment
+	current     Trail            // up to that batch
+	flushed     *Trail           // at the last increment
 	follows     increment.Digest // of the last stored revision
 	hash        *catalog.Hash    // the last one obtained, or nil
 	hashed      time.Time
@@ -70,7 +69,7 @@ func (w *witness) admit(ctx context.Context) error {
 	defer context.AfterFunc(w.ctx, func() { time.AfterFunc(confirmGrace, cancel) })()
 	err := w.member.Confirm(ctx, w.current)
 	switch {
-	case errors.Is(err, source.ErrUnconfirmed):
+	case errors.Is(err, ErrUnconfirmed):
 		w.unconfirmed = true
 	case errors.Is(err, context.Canceled) && w.ctx.Err() != nil:
 		return context.Cause(w.ctx)
@@ -81,7 +80,7 @@ func (w *witness) admit(ctx context.Context) error {
 }
 
 // accept notes a batch that was admitted.
-func (w *witness) accept(b source.Batch) {
+func (w *witness) accept(b Batch) {
 	if w.arrived, w.current = time.Now(), w.current.Extend(b.Changes); !b.Partial {
 		w.trail.Store(new(w.current))
 	}
@@ -101,7 +100,7 @@ func (w *witness) attest(m *catalog.Manifest, last int64, databaseBytes int64) (
 	if err == nil && (cheap || w.unconfirmed) {
 		doubt, err = w.checkpoint(last)
 	}
-	if errors.Is(err, source.ErrDiverged) && !errors.Is(ended, source.ErrLostEnd) {
+	if errors.Is(err, ErrDiverged) && !errors.Is(ended, ErrLostEnd) {
 		return nil, err
 	}
 	m.CompactRevision = w.compacted
@@ -129,7 +128,7 @@ func (w *witness) checkpoint(revision int64) (doubt *catalog.Hash, err error) {
 	case !previous.Comparable(again):
 		return doubt, err
 	case previous.Value != again.Value:
-		return nil, fmt.Errorf("%s: %w: its hash at revision %d has changed", w.member.Endpoint, source.ErrDiverged, previous.Revision)
+		return nil, fmt.Errorf("%s: %w: its hash at revision %d has changed", w.member.Endpoint, ErrDiverged, previous.Revision)
 	}
 	return nil, nil
 }
@@ -168,7 +167,7 @@ func (s *scheduler) prove(ctx context.Context) error {
 		s.session.unproven.CompareAndSwap(hash, nil)
 	case differs:
 		s.abandoned.Store(new(s.timeline.ID))
-		s.session.end(fmt.Errorf("%w: its hash at revision %d differs from the backups'", source.ErrDiverged, hash.Revision))
+		s.session.end(fmt.Errorf("%w: its hash at revision %d differs from the backups'", ErrDiverged, hash.Revision))
 	default:
 		s.unprovable = hash
 	}

@@ -11,7 +11,6 @@ import (
 
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/backup/internal/increment"
-	"quoin.dev/backup/internal/source"
 )
 
 const (
@@ -67,11 +66,11 @@ type follower struct {
 	witness   *witness
 	tentative []catalog.Entry // the increments that were stored while the start of the session was unproven
 
-	complete position      // the last revision that has arrived whole
-	open     position      // the revision after it, if part of that has arrived
-	target   source.Status // the next increment ends when the watch reaches this
-	due      bool          // it has not reached it yet
-	active   time.Time     // when the watch was last known to work
+	complete position  // the last revision that has arrived whole
+	open     position  // the revision after it, if part of that has arrived
+	target   Status    // the next increment ends when the watch reaches this
+	due      bool      // it has not reached it yet
+	active   time.Time // when the watch was last known to work
 }
 
 type position struct {
@@ -95,10 +94,10 @@ func (f *follower) run(ctx context.Context, stop <-chan struct{}, sessions chan 
 		f.Log.Warn("revisions were compacted before they were backed up", zap.Int64("first", head+1), zap.Int64("last", f.from))
 	}
 	f.Log.Info("following the cluster", zap.String("member", f.member.Endpoint), zap.Stringer("timeline", f.timeline.ID), zap.Int64("after-revision", f.from))
-	batches := make(chan source.Batch, queuedBatches)
+	batches := make(chan Batch, queuedBatches)
 	go func() {
 		defer close(batches)
-		f.end(f.member.Watch(f.ctx, f.from+1, func(b source.Batch) bool { return enqueue(f.ctx, batches, b) }))
+		f.end(f.member.Watch(f.ctx, f.from+1, func(b Batch) bool { return enqueue(f.ctx, batches, b) }))
 	}()
 	defer f.end(nil)
 	defer f.retract(ctx)
@@ -107,7 +106,7 @@ func (f *follower) run(ctx context.Context, stop <-chan struct{}, sessions chan 
 
 // enqueue reports whether the watch may go on. It must not after a dropped batch: a canceled stream still yields what it has buffered,
 // and the last increment would have a hole.
-func enqueue(ctx context.Context, batches chan<- source.Batch, b source.Batch) bool {
+func enqueue(ctx context.Context, batches chan<- Batch, b Batch) bool {
 	select {
 	case batches <- b:
 		return true
@@ -118,7 +117,7 @@ func enqueue(ctx context.Context, batches chan<- source.Batch, b source.Batch) b
 
 // loop ends the session when the member fails. It still stores what has arrived, since the cluster may be gone for good.
 // It discards that only if it may span two histories.
-func (f *follower) loop(ctx context.Context, stop <-chan struct{}, batches <-chan source.Batch) error {
+func (f *follower) loop(ctx context.Context, stop <-chan struct{}, batches <-chan Batch) error {
 	tick := time.NewTicker(f.Every)
 	defer tick.Stop()
 	leave := func(cause error) error { // without the batches that are still queued
@@ -127,7 +126,7 @@ func (f *follower) loop(ctx context.Context, stop <-chan struct{}, batches <-cha
 	}
 	poll := func() error {
 		err := f.poll()
-		if errors.Is(err, source.ErrDiverged) {
+		if errors.Is(err, ErrDiverged) {
 			return leave(err)
 		} else if err != nil {
 			f.end(err)
@@ -189,7 +188,7 @@ func (f *follower) poll() error {
 	return err
 }
 
-func (f *follower) add(ctx context.Context, b source.Batch) error {
+func (f *follower) add(ctx context.Context, b Batch) error {
 	received := stamp()
 	f.active = time.Now()
 	f.witness.accept(b)

@@ -18,11 +18,7 @@ import (
 
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/backup/internal/objstore"
-	"quoin.dev/backup/internal/progress"
 	"quoin.dev/backup/internal/rebuild"
-	"quoin.dev/backup/internal/source"
-	"quoin.dev/backup/internal/throttle"
-	"quoin.dev/backup/internal/workdir"
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/human"
 	"quoin.dev/storage/backend"
@@ -63,7 +59,7 @@ func (a *Agent) tryFullCopy(ctx context.Context, s *session, withHash bool) (*ca
 	c := &j.copy
 	c.State, c.RaftIndex, c.QuotaBytes = state, status.RaftIndex, status.QuotaBytes
 	c.Order = cat.NextOrder(s.timeline.ID)
-	if err := workdir.With(a.TempDir, func(dir string) error { return j.transfer(ctx, filepath.Join(dir, "snapshot")) }); err != nil {
+	if err := rebuild.WithWorkDir(a.TempDir, func(dir string) error { return j.transfer(ctx, filepath.Join(dir, "snapshot")) }); err != nil {
 		if c.Object != "" {
 			_ = a.Archive.Discard(ctx, c) // `list` points out an object that remains
 		}
@@ -90,8 +86,8 @@ type fullJob struct {
 	abort         context.CancelFunc
 	withHash      bool
 	expectedBytes int64
-	minRevision   int64         // of a linearizable read before the snapshot
-	trail         *source.Trail // of the session before the snapshot
+	minRevision   int64  // of a linearizable read before the snapshot
+	trail         *Trail // of the session before the snapshot
 	copy          catalog.Copy
 }
 
@@ -108,7 +104,7 @@ func (j *fullJob) transfer(ctx context.Context, path string) error {
 	defer snapshot.Close()
 	id := catalog.NewEntry(stamp(), 0, 0)
 	j.copy.Entry = id
-	step := progress.Start(j.Log, "making a full copy", j.expectedBytes)
+	step := rebuild.StartProgress(j.Log, "making a full copy", j.expectedBytes)
 	defer step.Stop()
 	g, ctx := errgroup.WithContext(ctx)
 	context.AfterFunc(ctx, j.abort)
@@ -121,7 +117,7 @@ func (j *fullJob) transfer(ctx context.Context, path string) error {
 		return err
 	})
 	g.Go(func() error {
-		if err := j.receive(pipe, io.TeeReader(snapshot, throttle.New(ctx, j.MaxBytesPerSecond))); err != nil {
+		if err := j.receive(pipe, io.TeeReader(snapshot, rebuild.Throttle(ctx, j.MaxBytesPerSecond))); err != nil {
 			return fmt.Errorf("receive the snapshot of %s into --temp-dir: %w", j.session.member.Endpoint, err)
 		}
 		if err := j.inspect(ctx, path); err != nil {
@@ -167,7 +163,7 @@ func (j *fullJob) inspect(ctx context.Context, path string) error {
 		return fmt.Errorf("it is at revision %d, but the cluster has reached %d: check the member with `quoinctl status`", revision, j.minRevision)
 	}
 	// The snapshot is whole, so a member that no longer responds does not matter.
-	if err := j.session.confirm(j.live, j.trail); errors.Is(err, source.ErrDiverged) {
+	if err := j.session.confirm(j.live, j.trail); errors.Is(err, ErrDiverged) {
 		return err
 	}
 	j.copy.First, j.copy.Last, j.copy.CompactRevision = revision, revision, max(compacted, 0)

@@ -12,7 +12,6 @@ import (
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/backup/internal/keyring"
 	"quoin.dev/backup/internal/objstore"
-	"quoin.dev/backup/internal/source"
 )
 
 const (
@@ -69,7 +68,7 @@ func (s *scheduler) run(ctx context.Context, sessions <-chan *session) error {
 			case ctx.Err() == nil && s.session.ctx.Err() == nil: // the follower reports why a session has ended
 				s.report(opFull, err)
 				s.full.fail(min(s.FullEvery, maxFullBackoff))
-				if errors.Is(err, source.ErrNoWrites) {
+				if errors.Is(err, ErrNoWrites) {
 					s.session.end(err) // its watch may still work, so the follower would never leave it
 				}
 			}
@@ -137,8 +136,8 @@ func (s *scheduler) copyIfDue(ctx context.Context) error {
 	s.Log.Info("starting a full copy", zap.String("reason", reason))
 	doubt := s.session.unproven.Load()
 	c, err := s.fullCopy(ctx, s.session, true)
-	if errors.Is(err, source.ErrDiverged) {
-		s.session.end(source.ErrDiverged) // the copy compared an older trail, which says nothing about the last changes
+	if errors.Is(err, ErrDiverged) {
+		s.session.end(ErrDiverged) // the copy compared an older trail, which says nothing about the last changes
 	}
 	if err != nil {
 		return err

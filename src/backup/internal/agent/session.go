@@ -12,7 +12,6 @@ import (
 	"quoin.dev/backup/internal/archive"
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/backup/internal/increment"
-	"quoin.dev/backup/internal/source"
 	"quoin.dev/pkg/input"
 )
 
@@ -20,15 +19,15 @@ import (
 type session struct {
 	ctx      context.Context         // for requests to the member; it ends with the session
 	end      context.CancelCauseFunc // set once the session has a follower
-	member   *source.Member
-	status   source.Status     // at the start
+	member   *Member
+	status   Status            // at the start
 	timeline *catalog.Timeline // its end, at the start
 
 	from       int64            // the session's increments follow this revision
 	fromDigest increment.Digest // of that revision; may be unknown
 	fromHash   *catalog.Hash    // at that revision; never nil if the increments adjoin stored ones
 
-	trail      atomic.Pointer[source.Trail] // up to the last revision that has arrived whole
+	trail      atomic.Pointer[Trail]        // up to the last revision that has arrived whole
 	unproven   atomic.Pointer[catalog.Hash] // the stored history must have this hash, which nothing has shown yet
 	stored     atomic.Int64                 // the last revision of the increments
 	restorable atomic.Bool                  // a full copy adjoins them
@@ -43,7 +42,7 @@ func (a *Agent) connect(ctx context.Context, forIncrements bool) (*session, erro
 			return nil, err
 		}
 	}
-	m, err := source.Connect(ctx, cfg)
+	m, err := Connect(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +68,7 @@ func (a *Agent) locate(s *session, forIncrements bool) error {
 	s.timeline = cat.Current(s.status.Cluster)
 	if head := s.timeline.Head(); head.Last > 0 {
 		switch err := a.resume(s, head, forIncrements); {
-		case errors.Is(err, source.ErrDiverged):
+		case errors.Is(err, ErrDiverged):
 			s.timeline = &catalog.Timeline{ID: s.timeline.ID}
 			s.timeline.ID.Generation++
 		case errors.Is(err, rpctypes.ErrCompacted) && s.status.Revision > head.Last: // a gap keeps the two parts apart
@@ -99,7 +98,7 @@ func (s *session) startAt(revision int64) error {
 // resume starts the session where the stored history ends. Errors: source.ErrDiverged, rpctypes.ErrCompacted.
 func (a *Agent) resume(s *session, head catalog.Entry, forIncrements bool) error {
 	if s.status.Revision < head.Last || a.hasLeft(s.timeline.ID) {
-		return source.ErrDiverged
+		return ErrDiverged
 	}
 	m, err := a.Archive.Manifest(s.ctx, s.timeline, head)
 	if errors.Is(err, archive.ErrNewerFormat) {
@@ -114,7 +113,7 @@ func (a *Agent) resume(s *session, head catalog.Entry, forIncrements bool) error
 		return err
 	}
 	if m.Digest.Contradicts(s.fromDigest) {
-		return source.ErrDiverged
+		return ErrDiverged
 	}
 	recorded := m.HashAt(head.Last)
 	if recorded != nil || forIncrements {
@@ -124,7 +123,7 @@ func (a *Agent) resume(s *session, head catalog.Entry, forIncrements bool) error
 	}
 	switch comparable := recorded.Comparable(s.fromHash); {
 	case comparable && recorded.Value != s.fromHash.Value:
-		return source.ErrDiverged
+		return ErrDiverged
 	case !comparable || m.Continuity.Unproven:
 		s.unproven.Store(s.fromHash)
 	}
@@ -134,13 +133,13 @@ func (a *Agent) resume(s *session, head catalog.Entry, forIncrements bool) error
 // checkProgress checks that the cluster has not gone back since a manifest was written, and still has the manifest's revision.
 func (s *session) checkProgress(revision int64, m *catalog.Manifest) error {
 	if s.status.RaftIndex < m.RaftIndex { // a restore begins a new log
-		return source.ErrDiverged
+		return ErrDiverged
 	}
 	if m.CompactRevision > 1 {
 		if compacted, err := s.member.Compacted(s.ctx, m.CompactRevision-1); err != nil {
 			return err
 		} else if !compacted {
-			return source.ErrDiverged
+			return ErrDiverged
 		}
 	}
 	compacted, err := s.member.Compacted(s.ctx, revision)
@@ -151,8 +150,8 @@ func (s *session) checkProgress(revision int64, m *catalog.Manifest) error {
 }
 
 // confirm checks that the member still has the history that the session has seen. It does not mind if nothing is left to compare.
-func (s *session) confirm(ctx context.Context, t *source.Trail) error {
-	if err := s.member.Confirm(ctx, *t); !errors.Is(err, source.ErrUnconfirmed) {
+func (s *session) confirm(ctx context.Context, t *Trail) error {
+	if err := s.member.Confirm(ctx, *t); !errors.Is(err, ErrUnconfirmed) {
 		return err
 	}
 	return nil

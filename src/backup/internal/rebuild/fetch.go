@@ -10,8 +10,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"quoin.dev/backup/internal/progress"
-	"quoin.dev/backup/internal/workdir"
 	"quoin.dev/pkg/vfs"
 	"quoin.dev/storage/backend"
 )
@@ -24,7 +22,7 @@ func (j *Job) Fetch(ctx context.Context, name string) error {
 	if err := j.prepare(ctx); err != nil {
 		return err
 	}
-	return workdir.With(filepath.Dir(name), func(dir string) error {
+	return WithWorkDir(filepath.Dir(name), func(dir string) error {
 		path := filepath.Join(dir, "db")
 		b, err := j.database(ctx, path)
 		if err != nil {
@@ -82,7 +80,7 @@ func (j *Job) appendChecksum(path string, size int64) (err error) {
 	if err := f.Truncate(size); err != nil {
 		return err
 	}
-	step, sum := progress.Start(j.Log, "computing the checksum", size), sha256.New()
+	step, sum := StartProgress(j.Log, "computing the checksum", size), sha256.New()
 	defer step.Stop()
 	if _, err := io.Copy(io.MultiWriter(sum, step), f); err != nil {
 		return err

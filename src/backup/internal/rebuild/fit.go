@@ -5,7 +5,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"quoin.dev/backup/internal/progress"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
 )
@@ -21,7 +20,7 @@ func (j *Job) fit(ctx context.Context, b *backend.Backend) error {
 	if j.trial || worstBytes <= j.quotaBytes/2 || j.appendedBytes == 0 && !j.nearQuota(j.Plan.Copy.Bytes) {
 		return nil
 	}
-	defer progress.Start(j.Log, "compacting the database", 0).Stop()
+	defer StartProgress(j.Log, "compacting the database", 0).Stop()
 	target := j.Plan.Revision
 	if j.bumped { // the restore marks all revisions compacted
 		_, err := j.shrink(ctx, b, target+1)

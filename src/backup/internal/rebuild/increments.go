@@ -14,7 +14,6 @@ import (
 	"quoin.dev/backup/internal/archive"
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/backup/internal/increment"
-	"quoin.dev/backup/internal/progress"
 	"quoin.dev/storage/backend"
 )
 
@@ -72,7 +71,7 @@ func (r *router) obstacle(revision int64) error {
 type replay struct {
 	*router
 	db      *backend.Backend
-	step    *progress.Step
+	step    *Progress
 	applied int64
 	digest  increment.Digest // of the rows at applied; may be unknown
 }
@@ -83,7 +82,7 @@ var errUnusable = errors.New("unusable increment")
 // apply appends the increments of a route, or others in place of those that fail.
 func (r *router) apply(ctx context.Context, b *backend.Backend, route []archive.Increment) (err error) {
 	c := r.Plan.Copy
-	p := &replay{router: r, db: b, step: progress.Start(r.Log, "applying increments", r.Plan.Revision-c.Last), applied: c.Last}
+	p := &replay{router: r, db: b, step: StartProgress(r.Log, "applying increments", r.Plan.Revision-c.Last), applied: c.Last}
 	defer p.step.Stop()
 	if r.copyCompacted < c.Last { // otherwise some rows may be gone
 		if p.digest, err = LastDigest(b, c.Last); err != nil {

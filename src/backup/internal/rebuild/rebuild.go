@@ -17,8 +17,6 @@ import (
 
 	"quoin.dev/backup/internal/archive"
 	"quoin.dev/backup/internal/catalog"
-	"quoin.dev/backup/internal/progress"
-	"quoin.dev/backup/internal/throttle"
 	"quoin.dev/pkg/vfs"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
@@ -126,7 +124,7 @@ func (j *Job) database(ctx context.Context, path string) (*backend.Backend, erro
 }
 
 func (j *Job) open(path string) (*backend.Backend, error) {
-	defer progress.Start(j.Log, "checking pages", 0).Stop()
+	defer StartProgress(j.Log, "checking pages", 0).Stop()
 	return backend.Open(backend.Options{Path: path, PendingBytes: pendingBytes, FreelistArray: true, NoSync: j.trial})
 }
 
@@ -154,9 +152,9 @@ func (j *Job) download(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	step := progress.Start(j.Log, "downloading the full copy", j.Plan.Copy.Bytes)
+	step := StartProgress(j.Log, "downloading the full copy", j.Plan.Copy.Bytes)
 	defer step.Stop()
-	w := io.MultiWriter(&vfs.WriteBehind{File: f}, step, throttle.New(ctx, j.MaxBytesPerSecond))
+	w := io.MultiWriter(&vfs.WriteBehind{File: f}, step, Throttle(ctx, j.MaxBytesPerSecond))
 	return errors.Join(j.Archive.Download(ctx, j.Plan.Copy, w), f.Close())
 }
 
@@ -181,7 +179,7 @@ func (j *Job) checkCopy(b *backend.Backend) error {
 
 // checkRows decodes every row, compares the hash and adds missing leases.
 func (j *Job) checkRows(ctx context.Context, b *backend.Backend, tempDir string) error {
-	defer progress.Start(j.Log, "checking rows", 0).Stop()
+	defer StartProgress(j.Log, "checking rows", 0).Stop()
 	leases := map[int64]struct{}{}
 	survey, err := mvcc.NewSurvey(ctx, b, mvcc.SurveyOptions{
 		Revision: j.Plan.Revision, TempDir: tempDir, Leased: func(id int64) { leases[id] = struct{}{} },

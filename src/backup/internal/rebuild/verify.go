@@ -9,7 +9,6 @@ import (
 
 	"quoin.dev/backup/internal/archive"
 	"quoin.dev/backup/internal/catalog"
-	"quoin.dev/backup/internal/workdir"
 	"quoin.dev/storage/restore"
 )
 
@@ -19,7 +18,7 @@ func (j *Job) Verify(ctx context.Context, tempDir string) (catalog.Verification,
 	const peer = "http://localhost:2380"
 	j.trial = true
 	began := time.Now()
-	err := workdir.With(tempDir, func(dir string) error {
+	err := WithWorkDir(tempDir, func(dir string) error {
 		return j.Restore(ctx, restore.Options{Name: "trial", DataDir: dir, PeerURLs: []string{peer}, InitialCluster: "trial=" + peer})
 	})
 	j.Result.Took = time.Since(began)

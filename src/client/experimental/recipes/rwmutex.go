@@ -61,7 +61,6 @@ func (rwm *RWMutex) lock(kind, before string) error {
 	return nil
 }
 
-
 // cleanup removes key from the wait queue. If that fails, the key is deleted with the lease.
 func (rwm *RWMutex) cleanup(key string) {
 	ctx, cancel := context.WithTimeout(rwm.s.Client().Ctx(), cleanupTimeout)

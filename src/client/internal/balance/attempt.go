@@ -13,13 +13,11 @@ import (
 	"strings"
 	"syscall"
 	"time"
-
-	"quoin.dev/client/internal/endpoint"
 )
 
 // Attempt is the connection status of an endpoint that is not connected.
 type Attempt struct {
-	Endpoint endpoint.Endpoint
+	Endpoint Endpoint
 	Since    time.Time // when it began
 	Err      error     // the last failure; nil = still connecting
 }
@@ -106,7 +104,7 @@ func (a Attempt) prefaceReason(err error) string {
 	switch {
 	case isTimeout(err):
 		return "the server accepts connections but does not respond (hung, or still starting)"
-	case a.Endpoint.Security == endpoint.TLS && closedByPeer(err):
+	case a.Endpoint.Security == TLS && closedByPeer(err):
 		// With TLS 1.3, a member verifies the client certificate after the client has finished its handshake.
 		return "the connection was closed after the TLS handshake (a client certificate may be missing): " + err.Error()
 	case closedByPeer(err):

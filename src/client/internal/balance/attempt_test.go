@@ -9,8 +9,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"quoin.dev/client/internal/endpoint"
 )
 
 // Reasons that need more than the loopback interface to come about.
@@ -24,7 +22,7 @@ func TestReasonsOfTheNetwork(t *testing.T) {
 		"i/o timeout":      dial(os.ErrDeadlineExceeded),
 		"tired":            errors.New("tired"),
 	} {
-		a := Attempt{Endpoint: endpoint.Endpoint{Network: "tcp", Address: "db:1"}, Err: fmt.Errorf("as gRPC wraps it: %w", err)}
+		a := Attempt{Endpoint: Endpoint{Network: "tcp", Address: "db:1"}, Err: fmt.Errorf("as gRPC wraps it: %w", err)}
 		if got := a.Reason(); got != want {
 			t.Errorf("%v: got %q, want %q", err, got, want)
 		}

@@ -18,8 +18,6 @@ import (
 	"google.golang.org/grpc/connectivity"
 	_ "google.golang.org/grpc/health" // lets gRPC ask members for their health
 	"google.golang.org/grpc/resolver"
-
-	"quoin.dev/client/internal/endpoint"
 )
 
 // Name is the policy's name in a service config.
@@ -32,17 +30,17 @@ type builder struct{}
 func (builder) Name() string { return Name }
 
 func (builder) Build(cc balancer.ClientConn, _ balancer.BuildOptions) balancer.Balancer {
-	return &memberBalancer{cc: cc, owner: NewEndpoints(nil), members: map[endpoint.Endpoint]*member{}}
+	return &memberBalancer{cc: cc, owner: NewEndpoints(nil), members: map[Endpoint]*member{}}
 }
 
 // memberBalancer is the state of one client connection. gRPC, the monitor's timer and its probes change it, all through update.
 type memberBalancer struct {
 	cc balancer.ClientConn
 
-	mu      sync.Mutex          // guards the fields below; Pick never takes it
-	owner   *Endpoints          // receives the list of unreachable members
-	order   []endpoint.Endpoint // keys of members, as the resolver lists them
-	members map[endpoint.Endpoint]*member
+	mu      sync.Mutex // guards the fields below; Pick never takes it
+	owner   *Endpoints // receives the list of unreachable members
+	order   []Endpoint // keys of members, as the resolver lists them
+	members map[Endpoint]*member
 	removed []*member // removed members whose streams have not been notified yet
 	picker  *picker   // the current one; nil while no member is connected
 	monitor monitor
@@ -90,11 +88,11 @@ func (b *memberBalancer) setEndpoints(s resolver.State) error {
 	if owner, ok := s.Attributes.Value(ownerKey{}).(*Endpoints); ok {
 		b.owner = owner
 	}
-	listed := map[endpoint.Endpoint]bool{}
+	listed := map[Endpoint]bool{}
 	b.order = b.order[:0]
 	for _, e := range s.Endpoints {
 		for _, a := range e.Addresses {
-			key, _ := a.Attributes.Value(endpointKey{}).(endpoint.Endpoint)
+			key, _ := a.Attributes.Value(endpointKey{}).(Endpoint)
 			if listed[key] {
 				continue
 			}
@@ -115,7 +113,7 @@ func (b *memberBalancer) setEndpoints(s resolver.State) error {
 	return nil
 }
 
-func (b *memberBalancer) add(key endpoint.Endpoint, a resolver.Address) error {
+func (b *memberBalancer) add(key Endpoint, a resolver.Address) error {
 	now := time.Now()
 	m := &member{state: connectivity.Connecting, since: now, dialed: now, info: memberInfo{key, make(chan struct{})}}
 	m.failures.now, m.done = time.Now, m.failures.done
@@ -133,7 +131,7 @@ func (b *memberBalancer) add(key endpoint.Endpoint, a resolver.Address) error {
 	return nil
 }
 
-func (b *memberBalancer) remove(key endpoint.Endpoint) {
+func (b *memberBalancer) remove(key Endpoint) {
 	m := b.members[key]
 	m.closeLink()
 	m.conn.Shutdown()

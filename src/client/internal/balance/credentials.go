@@ -12,8 +12,6 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"quoin.dev/api/rpctypes"
-
-	"quoin.dev/client/internal/endpoint"
 )
 
 // Credentials uses TLS or plaintext for each connection, depending on its endpoint. One client can therefore mix both, for
@@ -36,10 +34,10 @@ func NewCredentials(endpoints *Endpoints, settings func() *tls.Config, timeout t
 // ClientHandshake implements credentials.TransportCredentials. The member's certificate must match the first of these that is
 // set: the config's ServerName, the authority from grpc.WithAuthority, the endpoint's host.
 func (c Credentials) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	e, _ := credentials.ClientHandshakeInfoFromContext(ctx).Attributes.Value(endpointKey{}).(endpoint.Endpoint)
+	e, _ := credentials.ClientHandshakeInfoFromContext(ctx).Attributes.Value(endpointKey{}).(Endpoint)
 	_ = conn.SetReadDeadline(time.Now().Add(c.timeout)) // without it, the deadline of ctx applies
 	conn = countReceived(ctx, &awaitedConn{Conn: conn})
-	if e.Security != endpoint.TLS {
+	if e.Security != TLS {
 		return c.plain.ClientHandshake(ctx, authority, conn)
 	}
 	settings := cmp.Or(c.settings(), &tls.Config{MinVersion: tls.VersionTLS12}).Clone()

@@ -3,8 +3,6 @@ package balance
 import (
 	"context"
 	"sync/atomic"
-
-	"quoin.dev/client/internal/endpoint"
 )
 
 // Place records the endpoint that a call was last sent to.
@@ -12,7 +10,7 @@ type Place struct{ picked atomic.Pointer[memberInfo] }
 
 // memberInfo is the part of a member that a call may read.
 type memberInfo struct {
-	endpoint endpoint.Endpoint
+	endpoint Endpoint
 	removed  chan struct{}
 }
 

@@ -10,8 +10,6 @@ import (
 
 	"google.golang.org/grpc/attributes"
 	"google.golang.org/grpc/resolver"
-
-	"quoin.dev/client/internal/endpoint"
 )
 
 // Scheme is the scheme of gRPC targets that an Endpoints resolves.
@@ -27,21 +25,21 @@ type Endpoints struct {
 	Outage func(began bool)
 	// Unresponsive, if set, is called with true when a member is abandoned, and with false when it answers again. NoProbes disables
 	// that detection. Both must be set before the connection is made.
-	Unresponsive func(member endpoint.Endpoint, began bool)
+	Unresponsive func(member Endpoint, began bool)
 	NoProbes     bool
 
 	created time.Time
 	count   atomic.Int64 // len(list)
 
 	mu     sync.Mutex // guards the fields below; UpdateState is called without it
-	list   []endpoint.Endpoint
+	list   []Endpoint
 	cc     resolver.ClientConn
 	failed []Attempt
 	outage bool // the last value passed to Outage
 }
 
 // NewEndpoints returns a resolver that starts with the list.
-func NewEndpoints(list []endpoint.Endpoint) *Endpoints {
+func NewEndpoints(list []Endpoint) *Endpoints {
 	e := &Endpoints{created: time.Now()}
 	e.Set(list)
 	return e
@@ -67,11 +65,11 @@ func (e *Endpoints) Target() string {
 func (e *Endpoints) anyTLS() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return slices.ContainsFunc(e.list, func(m endpoint.Endpoint) bool { return m.Security == endpoint.TLS })
+	return slices.ContainsFunc(e.list, func(m Endpoint) bool { return m.Security == TLS })
 }
 
 // Set replaces the list. Connections to members that stay are kept.
-func (e *Endpoints) Set(list []endpoint.Endpoint) {
+func (e *Endpoints) Set(list []Endpoint) {
 	e.mu.Lock()
 	e.list = list
 	e.count.Store(int64(len(list)))

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"quoin.dev/client"
-	"quoin.dev/ctl/internal/cmdline"
 	"quoin.dev/ctl/internal/observe/diagnosis"
+	"quoin.dev/ctl/internal/term"
 	"quoin.dev/pkg/clusterurl"
 	"quoin.dev/pkg/human"
 )
@@ -121,7 +121,7 @@ func (r *request) prepareAddMember() (*change, error) {
 		}
 	}
 	note := fmt.Sprintf("Then start it with --name %s --initial-advertise-peer-urls %s --initial-cluster %s --initial-cluster-state existing, and promote it.",
-		cmdline.Word(name), cmdline.Word(peer), cmdline.Word(strings.Join(all, ",")))
+		term.Word(name), term.Word(peer), term.Word(strings.Join(all, ",")))
 	return r.clusterChange("Add learner "+label(name), note, []string{"member", "add", name, "--learner", "--peer-urls=" + peer},
 		ifSameMembers(seen, func(ctx context.Context, r *request) error {
 			return errorOf(r.client.MemberAddAsLearner(ctx, []string{peer}))

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"quoin.dev/client"
-	"quoin.dev/ctl/internal/cmdline"
 	"quoin.dev/ctl/internal/observe/monitor"
+	"quoin.dev/ctl/internal/term"
 )
 
 //go:embed assets templates
@@ -33,7 +33,7 @@ type Options struct {
 	// Separator ends the name of a folder in a key.
 	Separator string
 	// Shell writes the commands that pages suggest.
-	Shell cmdline.Shell
+	Shell term.Shell
 }
 
 // maxResponseBytes bounds one response of the cluster.

@@ -8,19 +8,19 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
-	"quoin.dev/ctl/permission"
+	"quoin.dev/ctl/internal/keys"
 )
 
 // shownUsers is how many users, and how many roles, a page has.
 const shownUsers = 100
 
-func (r *request) readRoles(names []string) ([]permission.Role, error) {
-	return callEach(r, names, func(ctx context.Context, name string) (permission.Role, error) {
-		if name == permission.Root { // it need not exist
-			return permission.Role{Name: name}, nil
+func (r *request) readRoles(names []string) ([]keys.Role, error) {
+	return callEach(r, names, func(ctx context.Context, name string) (keys.Role, error) {
+		if name == keys.RootRole { // it need not exist
+			return keys.Role{Name: name}, nil
 		}
 		resp, err := r.client.RoleGet(ctx, name)
-		return permission.Role{Name: name, Permissions: resp.GetPerm()}, err
+		return keys.Role{Name: name, Permissions: resp.GetPerm()}, err
 	})
 }
 
@@ -36,7 +36,7 @@ func (r *request) readUsers(names ...string) ([]user, error) {
 	})
 }
 
-func (r *request) rolesOf(name string) ([]permission.Role, error) {
+func (r *request) rolesOf(name string) ([]keys.Role, error) {
 	users, err := r.readUsers(name)
 	if err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func (r *request) users() error {
 	if err != nil {
 		return err
 	}
-	byName := map[string]permission.Role{}
+	byName := map[string]keys.Role{}
 	for _, role := range roles {
 		byName[role.Name] = role
 	}
@@ -107,9 +107,9 @@ func (r *request) can() error {
 	if r.param("prefix") != "" {
 		op = client.OpGet(r.keyParam("key"), client.WithPrefix())
 	}
-	r.show("can", map[string]permission.Verdict{
-		"read":  permission.Check(roles, client.PermRead, op.KeyBytes(), op.RangeBytes()),
-		"write": permission.Check(roles, client.PermWrite, op.KeyBytes(), op.RangeBytes()),
+	r.show("can", map[string]keys.Verdict{
+		"read":  keys.CheckPermission(roles, client.PermRead, op.KeyBytes(), op.RangeBytes()),
+		"write": keys.CheckPermission(roles, client.PermWrite, op.KeyBytes(), op.RangeBytes()),
 	})
 	return nil
 }

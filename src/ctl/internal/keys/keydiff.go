@@ -1,4 +1,4 @@
-// Package keys finds the keys that differ between two revisions of a store. It holds only two pages in memory.
+// Package keys works on keys at the client: it compares revisions, builds trees, explains permissions and parses transactions.
 package keys
 
 import (
@@ -10,6 +10,8 @@ import (
 	"quoin.dev/api/mvccpb"
 	"quoin.dev/client/pages"
 )
+
+// This file finds the keys that differ between two revisions of a store. It holds only two pages in memory.
 
 // Change is a key that differs. Old is nil if the key was added, and New is nil if it was removed. Otherwise the key was written
 // between the revisions, possibly with the same value.

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"quoin.dev/ctl/progress"
 	"quoin.dev/pkg/plain"
 )
 
@@ -25,16 +24,16 @@ type Progress struct {
 	start  time.Time
 	detail atomic.Pointer[string]
 
-	mu     sync.Mutex     // guards the fields below, and keeps lines whole
-	line   *progress.Line // nil without a terminal
-	reason string         // the last argument of Waiting
+	mu     sync.Mutex    // guards the fields below, and keeps lines whole
+	line   *ProgressLine // nil without a terminal
+	reason string        // the last argument of Waiting
 }
 
 // Track runs work, and shows that it is still running.
 func (r *Runner) Track(work func(*Progress) error) error {
 	p := &Progress{runner: r, start: time.Now()}
 	p.Detail("working")
-	p.line = progress.Start(r.Err, p.describe)
+	p.line = StartProgress(r.Err, p.describe)
 	stop := make(chan struct{})
 	var beating sync.WaitGroup
 	if p.line == nil {
@@ -84,7 +83,7 @@ func (p *Progress) Verbatim(text string) {
 	defer p.mu.Unlock()
 	p.line.Stop()
 	plain.Fprintf(p.runner.Out, "%s", plain.Block(text))
-	p.line = progress.Start(p.runner.Err, p.describe)
+	p.line = StartProgress(p.runner.Err, p.describe)
 }
 
 // Waiting prints what the step waits for, unless that is unchanged.

@@ -1,4 +1,4 @@
-// Package term shows the plan of a command with several steps, asks for confirmation, and reports the progress of each step.
+// Package term writes to the operator: plans, confirmations, progress, advice, and command lines to paste.
 package term
 
 import (
@@ -10,6 +10,8 @@ import (
 
 	"quoin.dev/pkg/plain"
 )
+
+// This file shows the plan of a command with several steps, asks for confirmation, and reports the progress of each step.
 
 // ErrDeclined means that the operator did not confirm the plan.
 var ErrDeclined = errors.New("canceled; nothing was changed")

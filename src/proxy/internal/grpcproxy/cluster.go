@@ -20,7 +20,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/pkg/tlsfiles"
 
-	"quoin.dev/proxy/internal/sized"
+	"quoin.dev/proxy/internal/upstream"
 	"quoin.dev/server/rpc/overload"
 )
 
@@ -76,7 +76,7 @@ func openCluster(o ClusterOptions, guard *overload.Guard, log *zap.Logger) (*clu
 		cfg.GetTLS = c.tls
 	}
 	wideConfig := cfg
-	if err := sized.Configure(&cfg, guard.LimitBytes(), c.windowBytes); err != nil {
+	if err := upstream.ConfigureClient(&cfg, guard.LimitBytes(), c.windowBytes); err != nil {
 		return nil, err
 	}
 	if c.Client, err = client.New(cfg); err != nil {

@@ -11,7 +11,7 @@ import (
 	"quoin.dev/api/v3electionpb"
 	"quoin.dev/api/v3lockpb"
 
-	"quoin.dev/proxy/internal/sized"
+	"quoin.dev/proxy/internal/upstream"
 	"quoin.dev/server/rpc/overload"
 )
 
@@ -39,10 +39,10 @@ func (p *Proxy) refuseWatchFlood(ctx context.Context, info *tap.Info) (context.C
 // charged makes a call to the cluster wait for the memory of each response, which it charges to the client's call. It keeps a rule
 // that ctx already has.
 func charged(ctx context.Context, method string, decoded bool) context.Context {
-	if sized.AdmitOf(ctx) != nil {
+	if upstream.AdmitOf(ctx) != nil {
 		return ctx
 	}
-	return sized.WithAdmit(ctx, func(ctx context.Context, bytes int64) error {
+	return upstream.WithAdmit(ctx, func(ctx context.Context, bytes int64) error {
 		if decoded {
 			bytes *= decodedCopies
 		}

@@ -36,7 +36,7 @@ func (m *message) share() *message {
 
 func (m *message) free() { m.data.Free() }
 
-// Encoded returns the bytes of the message, which are valid until it is freed. Package sized reads them.
+// Encoded returns the bytes of the message, which are valid until it is freed. Package upstream reads them.
 func (m *message) Encoded() []byte {
 	if len(m.data) == 1 {
 		return m.data[0].ReadOnlyData()

@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc/keepalive"
 
-	"quoin.dev/pkg/clientsrv"
+	"quoin.dev/pkg/clusterurl"
 )
 
 // Options are the settings of a proxy. A field's comment names its flag only where that is not obvious.
@@ -70,8 +70,8 @@ type ClusterOptions struct {
 	// MaxSendBytes and MaxRecvBytes bound a request and a response; 0 or less = 2 MiB and 2 GiB.
 	MaxSendBytes, MaxRecvBytes int
 
-	connectTimeout time.Duration       // instead of the constant, in tests
-	lookupSRV      clientsrv.LookupSRV // instead of DNS, in tests
+	connectTimeout time.Duration        // instead of the constant, in tests
+	lookupSRV      clusterurl.LookupSRV // instead of DNS, in tests
 }
 
 // TLSOptions configure TLS on the proxy's port. TLS is off unless Cert or Auto is set.

@@ -21,7 +21,6 @@ import (
 	"quoin.dev/pkg/tlsutil"
 	"quoin.dev/pkg/transport"
 
-	"quoin.dev/server/gate"
 	"quoin.dev/server/port/oneport"
 	"quoin.dev/server/rpc/overload"
 )
@@ -45,11 +44,11 @@ func listen(network, address string, secure *tlsfiles.Store, limit func(net.List
 		return nil, err
 	}
 	o.MaxUndecided = math.MaxInt // limit bounds all connections
-	admission := gate.Options{Endpoint: "client", MaxWaiting: math.MaxInt, Logger: o.Logger}
+	admission := oneport.GateOptions{Endpoint: "client", MaxWaiting: math.MaxInt, Logger: o.Logger}
 	if secure != nil {
 		admission.TLS, admission.Tracker = secure.Server(), secure
 	}
-	return &port{Port: oneport.New(gate.New(limit(l), admission), o), secure: secure != nil}, nil
+	return &port{Port: oneport.New(oneport.NewGate(limit(l), admission), o), secure: secure != nil}, nil
 }
 
 // listenURL opens the port of --metrics-addr. Like etcd's proxy, it serves plain HTTP for any scheme that it does not know.

@@ -30,8 +30,8 @@ import (
 	"quoin.dev/api/v3lockpb"
 	"quoin.dev/client/naming/endpoints"
 
-	"quoin.dev/proxy/inflight"
 	"quoin.dev/proxy/internal/grpcproxy/watches"
+	"quoin.dev/proxy/internal/upstream"
 	"quoin.dev/server/port/jsonapi"
 	"quoin.dev/server/port/oneport"
 	"quoin.dev/server/rpc/overload"
@@ -74,7 +74,7 @@ type Proxy struct {
 	failed   chan error
 
 	httpRequests   atomic.Int64 // in progress on the client port
-	versionFetches inflight.Group[struct{}, page]
+	versionFetches upstream.Group[struct{}, page]
 }
 
 // Start opens the ports and serves. It does not wait for the cluster: until a member is connected, calls wait briefly and then

@@ -10,8 +10,6 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/vtcodec"
 
-	"quoin.dev/proxy/inflight"
-	"quoin.dev/proxy/internal/sized"
 	"quoin.dev/proxy/internal/upstream"
 	"quoin.dev/server/rpc/overload"
 )
@@ -23,7 +21,7 @@ var errNotShared = status.Error(codes.ResourceExhausted, "there is no memory to 
 type reads struct {
 	cluster *cluster
 	wrapped pb.KVClient // nil unless an option wraps the KV
-	group   inflight.Group[readKey, readResult]
+	group   upstream.Group[readKey, readResult]
 
 	received, sent atomic.Int64 // requests from clients, and to the cluster
 }
@@ -51,7 +49,7 @@ func (r *reads) serve(ctx context.Context, request *message) (*message, error) {
 	result, err := r.group.Do(own, key, func(ctx context.Context) (readResult, error) {
 		shared := ctx != own
 		if shared {
-			ctx = sized.WithAdmit(ctx, r.admitShared)
+			ctx = upstream.WithAdmit(ctx, r.admitShared)
 		}
 		response, err := r.send(ctx, encoded)
 		return readResult{response, shared, own}, err

@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"quoin.dev/pkg/clientsrv"
+	"quoin.dev/pkg/clusterurl"
 )
 
 // srvTimeout bounds the DNS lookups.
@@ -23,7 +23,7 @@ func (o ClusterOptions) endpoints(ctx context.Context) ([]string, error) {
 	if ask == nil {
 		ask = net.DefaultResolver.LookupSRV
 	}
-	records, err := clientsrv.Find(ctx, ask, o.SRV, o.SRVName, o.SRVInsecure)
+	records, err := clusterurl.FindSRV(ctx, ask, o.SRV, o.SRVName, o.SRVInsecure)
 	if err != nil {
 		return nil, fmt.Errorf("--discovery-srv=%s: %w", o.SRV, err)
 	}

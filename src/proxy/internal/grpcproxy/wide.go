@@ -7,7 +7,7 @@ import (
 
 	"quoin.dev/client"
 
-	"quoin.dev/proxy/internal/sized"
+	"quoin.dev/proxy/internal/upstream"
 )
 
 // gRPC sets the flow-control window for all streams of a connection. So busy watches, which need a wide one, get a second connection.
@@ -31,7 +31,7 @@ func wideFeeds(limitBytes int64) int {
 // openWide returns the second connection. The main one finds the members and logs their outages.
 func (c *cluster) openWide(cfg client.Config, limitBytes int64) (*cluster, error) {
 	cfg.AutoSyncInterval, cfg.Logger = 0, zap.NewNop()
-	if err := sized.Configure(&cfg, limitBytes, int32(wideWindowBytes(limitBytes))); err != nil {
+	if err := upstream.ConfigureClient(&cfg, limitBytes, int32(wideWindowBytes(limitBytes))); err != nil {
 		return nil, err
 	}
 	wide, err := client.New(cfg)

@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"quoin.dev/pkg/clientsrv"
+	"quoin.dev/pkg/clusterurl"
 )
 
 // lookupTimeout bounds all DNS lookups of one round.
@@ -95,7 +95,7 @@ func (g *Gateway) endpoints(ctx context.Context) ([]endpoint, error) {
 	var all []endpoint
 	var failed error
 	if d := g.o.Discovery; d != nil {
-		records, err := clientsrv.Find(ctx, g.o.Resolver.LookupSRV, d.Domain, d.Name, d.Insecure)
+		records, err := clusterurl.FindSRV(ctx, g.o.Resolver.LookupSRV, d.Domain, d.Name, d.Insecure)
 		for _, r := range records {
 			// Verify certificates against the domain: whoever controls DNS could list hosts with their own valid certificates.
 			all = append(all, endpoint{r.Host, r.Port, d.Domain, r.Priority, r.Weight})

@@ -1,4 +1,4 @@
-// Package upstream forwards the identity of a request's caller to the cluster. The cluster authorizes requests; the proxy does not.
+// Package upstream holds what the proxies' calls to the cluster share: the caller's identity, coalescing, and waiting for memory.
 package upstream
 
 import (
@@ -9,6 +9,8 @@ import (
 
 	"quoin.dev/api/rpctypes"
 )
+
+// This file forwards the identity of a request's caller to the cluster. The cluster authorizes requests; the proxy does not.
 
 // forwarded lists the request metadata that members use. It omits the client version, because the proxy's connection sends its
 // own.

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"quoin.dev/proxy/internal/sized"
+	"quoin.dev/proxy/internal/upstream"
 	"quoin.dev/proxy/internal/v2/store"
 )
 
@@ -123,7 +123,7 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request, a *account, q *que
 	if call := callOf(r.Context()); call.Park() != nil || !call.Keep(waitBytes) {
 		return store.NewError(store.RaftInternal, "too many waiting clients for the memory of this server")
 	}
-	ctx, cancel := context.WithCancel(sized.WithAdmit(r.Context(), nil)) // its watch shares a stream with others
+	ctx, cancel := context.WithCancel(upstream.WithAdmit(r.Context(), nil)) // its watch shares a stream with others
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
 	begun, err := func() (*store.Waiter, error) {

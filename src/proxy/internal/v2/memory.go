@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"quoin.dev/client"
-	"quoin.dev/proxy/internal/sized"
+	"quoin.dev/proxy/internal/upstream"
 	"quoin.dev/proxy/internal/v2/store"
 	"quoin.dev/server/rpc/overload"
 )
@@ -53,7 +53,7 @@ func (s *Server) admitted(next http.Handler) http.Handler {
 		if bodyBytes > 0 { // a client that stops sending must not keep that memory
 			_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(2 * s.RequestTimeout)) // a test's recorder has none
 		}
-		ctx := sized.WithAdmit(context.WithValue(r.Context(), callKey{}, call), func(ctx context.Context, bytes int64) error {
+		ctx := upstream.WithAdmit(context.WithValue(r.Context(), callKey{}, call), func(ctx context.Context, bytes int64) error {
 			return call.Reserve(ctx, bytes*responseCopies)
 		})
 		next.ServeHTTP(w, r.WithContext(ctx))
@@ -64,8 +64,8 @@ func (s *Server) admitted(next http.Handler) http.Handler {
 func (s *Server) change(ctx context.Context, a *account, q *query) (*store.Event, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.RequestTimeout)
 	defer cancel()
-	reserve, lost := sized.AdmitOf(ctx), false
-	e, err := a.store.Change(sized.WithAdmit(ctx, func(ctx context.Context, bytes int64) error {
+	reserve, lost := upstream.AdmitOf(ctx), false
+	e, err := a.store.Change(upstream.WithAdmit(ctx, func(ctx context.Context, bytes int64) error {
 		if bytes <= unchargedBytes {
 			return nil
 		}
@@ -90,7 +90,7 @@ func (s *Server) get(ctx context.Context, a *account, q *query) (*store.Event, e
 	}
 	for {
 		needed, denied := int64(0), false
-		attempt, cancel := withTimeout(sized.WithAdmit(ctx, func(_ context.Context, bytes int64) error {
+		attempt, cancel := withTimeout(upstream.WithAdmit(ctx, func(_ context.Context, bytes int64) error {
 			needed += bytes * responseCopies
 			if denied = !call.Extend(bytes * responseCopies); denied {
 				return errNoMemory

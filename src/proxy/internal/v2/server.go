@@ -20,7 +20,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/client"
-	"quoin.dev/proxy/internal/sized"
+	"quoin.dev/proxy/internal/upstream"
 	"quoin.dev/server/rpc/overload"
 	"quoin.dev/storage/v2layout"
 )
@@ -91,7 +91,7 @@ func New(c Config) (*Server, error) {
 		return nil, err
 	}
 	if c.Guard != nil {
-		if err := sized.Configure(&c.Cluster, c.Guard.LimitBytes(), c.Guard.WindowBytes()); err != nil {
+		if err := upstream.ConfigureClient(&c.Cluster, c.Guard.LimitBytes(), c.Guard.WindowBytes()); err != nil {
 			return nil, err
 		}
 	}

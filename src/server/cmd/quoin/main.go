@@ -25,8 +25,6 @@ import (
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/limits/memlimit"
 	"quoin.dev/server/logging"
-	"quoin.dev/server/proxycmd"
-	"quoin.dev/server/systemd"
 )
 
 func main() { os.Exit(run()) }
@@ -38,7 +36,7 @@ const (
 )
 
 func run() int {
-	if code, ok := proxycmd.Run(os.Args, os.Stderr); ok {
+	if code, ok := runProxy(os.Args, os.Stderr); ok {
 		return code
 	}
 	cfg, err := config.Parse(os.Args[1:], os.LookupEnv)
@@ -77,8 +75,8 @@ func run() int {
 
 // runMember runs the member until it stops, and returns the exit code.
 func runMember(cfg *config.Config, log *logging.Log, signals <-chan os.Signal) int {
-	manager := systemd.New(log.Logger)
-	sockets, err := systemd.Sockets()
+	manager := newServiceManager(log.Logger)
+	sockets, err := systemdSockets()
 	if err != nil {
 		log.Error("failed to start", zap.Error(err))
 		return exitFailed

@@ -21,7 +21,6 @@ import (
 	"quoin.dev/server/config"
 	"quoin.dev/server/embed"
 	"quoin.dev/server/member"
-	"quoin.dev/server/systemd"
 )
 
 const (
@@ -39,7 +38,7 @@ type process struct {
 	cfg     *config.Config
 	log     *zap.Logger
 	signals <-chan os.Signal
-	manager *systemd.Manager
+	manager *serviceManager
 	sockets []net.Listener // from socket activation; each start gets duplicates
 
 	repairs  member.RepairTracker
@@ -117,7 +116,7 @@ func (p *process) condition() string {
 // start starts the server, or returns nil if a signal arrives first. Startup may wait a long time for peers or for a large
 // database. Abandoning it is safe, because it leaves the same state as a crash.
 func (p *process) start(ctx context.Context) (*embed.Server, error) {
-	sockets, err := systemd.Duplicate(p.sockets)
+	sockets, err := duplicateSocket(p.sockets)
 	if err != nil {
 		return nil, err
 	}

@@ -10,7 +10,6 @@ import (
 	"quoin.dev/pkg/damage"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/systemd"
 	"quoin.dev/storage/layout"
 )
 
@@ -33,7 +32,7 @@ func TestRestartKeepsTheRecordOfAForcedCluster(t *testing.T) {
 	cfg.DataDir, cfg.Storage.ForceNewCluster = t.TempDir(), true
 	cfg.ListenPeerURLs, cfg.ListenClientURLs = nil, nil
 	cfg.Cluster.InitialCluster = cfg.Name + "=" + cfg.Cluster.InitialAdvertisePeerURLs[0].String()
-	p := &process{cfg: cfg, log: zap.NewNop(), manager: systemd.New(zap.NewNop())}
+	p := &process{cfg: cfg, log: zap.NewNop(), manager: newServiceManager(zap.NewNop())}
 	for range 2 {
 		server, err := p.start(t.Context())
 		w.Expect(err).NotTo(HaveOccurred())

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"go.uber.org/zap"
-
-	"quoin.dev/server/systemd"
 )
 
 // slowLog has applied 100 entries, and stores some each second.
@@ -33,7 +31,7 @@ func TestStopStoresWhatIsAppliedOrFails(t *testing.T) {
 		"failed disk":           {slowLog{stored: 99}, time.Second, time.Second, exitFailed},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			p := &process{log: zap.NewNop(), manager: systemd.New(zap.NewNop())}
+			p := &process{log: zap.NewNop(), manager: newServiceManager(zap.NewNop())}
 			c.log.since = time.Now()
 			code := p.shutDown(func() { time.Sleep(c.stop) }, func() time.Duration { return 0 }, c.log)
 			if took := time.Since(c.log.since); code != c.code || took < c.took || took > c.took+2*storePoll {

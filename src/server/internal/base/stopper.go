@@ -1,4 +1,4 @@
-// Package base tells the background goroutines of a member to stop, and waits for them.
+// Package base holds what every component of a member may use: its shutdown, its applied index, and the timeouts of its calls.
 package base
 
 import (

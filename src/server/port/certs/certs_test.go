@@ -23,7 +23,7 @@ import (
 	"quoin.dev/pkg/tlsfiles/certtest"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/gate"
+	"quoin.dev/server/port/oneport"
 )
 
 func watched() (*zap.Logger, *observer.ObservedLogs) {
@@ -56,7 +56,7 @@ func call(t *testing.T, server *tls.Config, client *tls.Config) (state tls.Conne
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	w.Expect(err).NotTo(HaveOccurred())
 	logger, logs := watched()
-	g := gate.New(l, gate.Options{Endpoint: "peer", TLS: server, Logger: logger})
+	g := oneport.NewGate(l, oneport.GateOptions{Endpoint: "peer", TLS: server, Logger: logger})
 	defer g.Close()
 	accepted := make(chan tls.ConnectionState, 1)
 	go func() {

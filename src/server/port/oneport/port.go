@@ -13,8 +13,6 @@ import (
 	"time"
 
 	"go.uber.org/zap"
-
-	"quoin.dev/server/gate"
 )
 
 // http2Preface is how every HTTP/2 connection, and so every gRPC client, begins; four bytes tell it from HTTP/1.
@@ -46,11 +44,11 @@ type Port struct {
 
 	net.Listener
 	options   Options
-	undecided *gate.Room // connections whose protocol is not yet known
+	undecided *Room // connections whose protocol is not yet known
 	done      sync.WaitGroup
 }
 
-// New starts accepting connections from l. As with a gate.Gate, l.Accept must fail only when l is closed.
+// New starts accepting connections from l. As with a Gate, l.Accept must fail only when l is closed.
 func New(l net.Listener, o Options) *Port {
 	if o.timeout == 0 {
 		o.timeout = firstBytesTimeout
@@ -60,7 +58,7 @@ func New(l net.Listener, o Options) *Port {
 		GRPC:      newListener(l.Addr()),
 		HTTP:      newListener(l.Addr()),
 		options:   o,
-		undecided: gate.NewRoom(cmp.Or(o.MaxUndecided, defaultMaxUndecided), o.Logger),
+		undecided: NewRoom(cmp.Or(o.MaxUndecided, defaultMaxUndecided), o.Logger),
 	}
 	p.done.Go(p.run)
 	return p
@@ -106,7 +104,7 @@ func (p *Port) dispatch(conn net.Conn, leave func()) {
 	if isHTTP2 && p.options.Hold != nil && p.options.Hold() {
 		leave() // all clients of the member may wait, and must not evict each other
 		var err error
-		if peeked.first, err = gate.Hold(conn, first, p.holds); err != nil {
+		if peeked.first, err = Hold(conn, first, p.holds); err != nil {
 			_ = conn.Close()
 			return
 		}

@@ -11,7 +11,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/internal/base/timeouts"
+	"quoin.dev/server/internal/base"
 )
 
 // check is one health check. Concurrent callers share a single execution, so a hung member blocks only one goroutine per check,
@@ -33,7 +33,7 @@ type execution struct {
 	err  error
 }
 
-func (c *check) timeout() time.Duration { return timeouts.Scale(checkTimeout, c.election) }
+func (c *check) timeout() time.Duration { return base.ScaleTimeout(checkTimeout, c.election) }
 
 // run starts the check or joins the execution in flight. It gives up after the timeout, or when ctx is done.
 func (c *check) run(ctx context.Context) error {

@@ -12,7 +12,6 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/pkg/damage"
-	"quoin.dev/server/alarm"
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/schema"
 	"quoin.dev/storage/state/auth"
@@ -35,7 +34,7 @@ type State struct {
 	KV      *mvcc.Store
 	Leases  *lease.Lessor
 	Members *membership.Cluster
-	Alarms  *alarm.Set
+	Alarms  *Alarms
 	Auth    *auth.Store
 	// Rows writes rows to the batch that is being applied.
 	Rows schema.Writer

@@ -11,7 +11,6 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/mvccpb"
 
-	"quoin.dev/server/alarm"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/state/auth"
@@ -53,7 +52,7 @@ func openMachine(t testing.TB, path string, o backend.Options) *machine {
 	if err != nil {
 		t.Fatal(err)
 	}
-	alarms, err := alarm.Load(view, b)
+	alarms, err := LoadAlarms(view, b)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,6 @@ package apply
 import (
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/alarm"
 	"quoin.dev/storage/state/auth"
 	"quoin.dev/storage/state/legacy"
 )
@@ -40,7 +39,7 @@ func (s *State) ApplyAllowed(r *pb.InternalRaftRequest, index uint64, wanted boo
 	}
 	lax := *s
 	if r.Txn != nil {
-		lax.Alarms = new(alarm.Set)
+		lax.Alarms = new(Alarms)
 	}
 	sender := r.Header
 	defer func() { r.Header = sender }()

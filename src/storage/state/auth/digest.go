@@ -5,7 +5,7 @@ import (
 
 	"quoin.dev/api/authpb"
 
-	"quoin.dev/server/internal/base/setsum"
+	"quoin.dev/storage/schema"
 )
 
 // Digests summarizes the view for comparisons between members.
@@ -13,7 +13,7 @@ import (
 // access covers the enabled flag, the users with their roles, and the roles with their permissions. rest covers what may differ
 // between members whose data etcd wrote: up to 3.4 each member salted passwords itself, and some releases counted a change again
 // after a restart (etcd#11651).
-func (v *View) Digests() (access, rest setsum.Sum) {
+func (v *View) Digests() (access, rest schema.SetSum) {
 	if v.enabled {
 		access.Add('e', 0)
 	}
@@ -32,7 +32,7 @@ const (
 
 // sums are what some rows add to the results of Digests and Bytes.
 type sums struct {
-	access, rest setsum.Sum
+	access, rest schema.SetSum
 	bytes        int64
 }
 
@@ -50,9 +50,9 @@ func sumRole(r *authpb.Role) (s sums) {
 	s.access.Add('r', 0, r.Name)
 	s.bytes = int64(rowCopies*r.SizeVT() + itemBytes*(1+len(r.KeyPermission)))
 	// The order of permissions with equal keys depends on the Go release, and so does whether a repeated grant is stored twice.
-	permissions := make([]setsum.Sum, len(r.KeyPermission))
+	permissions := make([]schema.SetSum, len(r.KeyPermission))
 	for i, p := range r.KeyPermission {
-		permissions[i] = setsum.Of('k', uint64(p.PermType), r.Name, p.Key, p.RangeEnd)
+		permissions[i] = schema.SumOf('k', uint64(p.PermType), r.Name, p.Key, p.RangeEnd)
 	}
 	slices.Sort(permissions)
 	for _, p := range slices.Compact(permissions) {

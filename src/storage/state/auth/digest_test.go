@@ -5,7 +5,7 @@ import (
 
 	"quoin.dev/api/authpb"
 
-	"quoin.dev/server/internal/base/setsum"
+	"quoin.dev/storage/schema"
 )
 
 func TestDigests(t *testing.T) {
@@ -39,10 +39,10 @@ func TestDigestsCoverEveryRowOnce(t *testing.T) {
 			"s": {Name: s, KeyPermission: []*authpb.Permission{read}},
 		}),
 	}).Digests()
-	wantAccess := setsum.Of('e', 0) + setsum.Of('u', 0, u) + setsum.Of('g', 0, u, r) +
-		setsum.Of('r', 0, r) + setsum.Of('k', 0, r, k, nil) + setsum.Of('k', 1, r, k, []byte("l")) +
-		setsum.Of('r', 0, s) + setsum.Of('k', 0, s, k, nil)
-	wantRest := setsum.Of('v', 9) + setsum.Of('p', 0, u, []byte("hash"))
+	wantAccess := schema.SumOf('e', 0) + schema.SumOf('u', 0, u) + schema.SumOf('g', 0, u, r) +
+		schema.SumOf('r', 0, r) + schema.SumOf('k', 0, r, k, nil) + schema.SumOf('k', 1, r, k, []byte("l")) +
+		schema.SumOf('r', 0, s) + schema.SumOf('k', 0, s, k, nil)
+	wantRest := schema.SumOf('v', 9) + schema.SumOf('p', 0, u, []byte("hash"))
 	if access != wantAccess || rest != wantRest {
 		t.Errorf("digests %x and %x, want %x and %x", access, rest, wantAccess, wantRest)
 	}

@@ -9,7 +9,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/server/internal/base/setsum"
+	"quoin.dev/storage/schema"
 )
 
 func tableOf[V any](sum func(*V) sums, m map[string]*V) table[V] {
@@ -25,7 +25,7 @@ func TestClonesOfATableAreIndependent(t *testing.T) {
 	w, seed := NewWithT(t), rand.Uint64()
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
-	sum := func(n *int) sums { return sums{access: setsum.Sum(*n), rest: 1} }
+	sum := func(n *int) sums { return sums{access: schema.SetSum(*n), rest: 1} }
 	tables, references := []table[int]{newTable(sum)}, []map[string]*int{{}}
 	for i := range 1000 {
 		next, reference := tables[i].clone(), maps.Clone(references[i])

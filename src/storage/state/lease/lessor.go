@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"quoin.dev/api/leasepb"
-	"quoin.dev/server/internal/base/setsum"
 	"quoin.dev/storage/schema"
 )
 
@@ -23,7 +22,7 @@ type Lessor struct {
 
 	mu             sync.RWMutex // guards leases and the keys in them; held for lookups and copies only
 	leases         map[ID]*entry
-	digest         setsum.Sum    // of leases
+	digest         schema.SetSum // of leases
 	keys, keyBytes int64         // the number of all attached keys, and the sum of their lengths
 	large          map[ID]*entry // the leases that are or were large
 

@@ -15,8 +15,8 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/server/internal/base/setsum"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/schema"
 	"quoin.dev/storage/state/lease"
 )
 
@@ -314,7 +314,9 @@ func TestEveryRangeSortsTheKeysOnlyOnce(t *testing.T) {
 // Members of different releases compare their digests, so the elements of the sum must not change.
 func TestDigestCoversIDsAndLongTTLs(t *testing.T) {
 	w, stored := NewWithT(t), rows{}
-	element := func(id, ttl uint64) setsum.Sum { return setsum.Of('l', id, binary.LittleEndian.AppendUint64(nil, ttl)) }
+	element := func(id, ttl uint64) schema.SetSum {
+		return schema.SumOf('l', id, binary.LittleEndian.AppendUint64(nil, ttl))
+	}
 	l := lease.New(stored, options)
 	for id, ttl := range map[lease.ID]int64{1: 5, 2: 3600, 3: 200} {
 		w.Expect(l.Grant(id, ttl)).Error().NotTo(HaveOccurred())

@@ -9,7 +9,6 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/storage/state/membership"
-	"quoin.dev/storage/v2request"
 )
 
 // Members returns the member list of an old release at the consistent index.
@@ -43,7 +42,7 @@ func requestIn(e *raftpb.Entry) *pb.InternalRaftRequest {
 	if r.UnmarshalVT(e.GetData()) == nil && r.Header != nil {
 		return r
 	}
-	old, _ := v2request.Parse(e.GetData())
+	old, _ := ParseV2(e.GetData())
 	r, _ = old.Translate()
 	return r
 }

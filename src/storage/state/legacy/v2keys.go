@@ -15,7 +15,6 @@ import (
 	"quoin.dev/pkg/human"
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/v2layout"
-	"quoin.dev/storage/v2request"
 )
 
 // V2Guard keeps a member from taking over a directory of etcd with v2 keys, which its next snapshot would discard, unless
@@ -41,7 +40,7 @@ type V2Loss struct {
 
 // Check returns what is lost of a snapshot's image and the entries after it, or an error if the keys must be kept.
 func (g V2Guard) Check(image []byte, entries []*raftpb.Entry) (V2Loss, error) {
-	store, _ := v2request.Replay(image, entries) // an image that is not a v2 store is empty
+	store, _ := ReplayV2(image, entries) // an image that is not a v2 store is empty
 	err := g.checkExported(store.Keys)
 	switch {
 	case err != nil && store.AuthEnabled:
@@ -72,7 +71,7 @@ func (g V2Guard) checkExported(keys []v2layout.Exported) error {
 type V2Warner struct{ Logger *zap.Logger }
 
 // Request reports a request that is skipped, if it writes a key or enables authentication.
-func (w V2Warner) Request(r v2request.Request) {
+func (w V2Warner) Request(r V2Request) {
 	if path, isKey := strings.CutPrefix(r.Path, "/1/"); isKey && r.Method != "DELETE" {
 		w.warn("/" + path)
 	}
@@ -83,7 +82,7 @@ func (w V2Warner) Request(r v2request.Request) {
 
 // Snapshot reports the first key in a snapshot's image, and whether it has authentication enabled.
 func (w V2Warner) Snapshot(image []byte) {
-	store, _ := v2request.Replay(image, nil)
+	store, _ := ReplayV2(image, nil)
 	if len(store.Keys) > 0 {
 		w.warn(store.Keys[0].Path)
 	}

@@ -8,7 +8,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"quoin.dev/storage/backend"
-	"quoin.dev/storage/roster"
 	"quoin.dev/storage/schema"
 )
 
@@ -17,9 +16,6 @@ type changeContext struct {
 	Member
 	IsPromote bool `json:"isPromote,omitempty"`
 }
-
-// AddChange is the change that adds m, as a learner if it is one.
-func AddChange(m Member) *raftpb.ConfChange { return roster.AddChange(m) }
 
 // RemoveChange is the change that removes a member for good.
 func RemoveChange(id uint64) *raftpb.ConfChange {

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync"
 
-	"quoin.dev/storage/roster"
 	"quoin.dev/storage/schema"
 )
 
@@ -82,7 +81,7 @@ func (c *Cluster) list() []Member {
 			all[id] = m
 		}
 	}
-	return roster.Sort(slices.Collect(maps.Values(all)))
+	return Sort(slices.Collect(maps.Values(all)))
 }
 
 // Member looks a member up.

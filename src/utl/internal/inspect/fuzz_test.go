@@ -12,7 +12,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/leasepb"
 	"quoin.dev/api/mvccpb"
-	"quoin.dev/storage/roster"
+	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
 )
 
@@ -47,10 +47,10 @@ func FuzzRow(f *testing.F) {
 // FuzzRecord: so is what the log and the snapshots hold.
 func FuzzRecord(f *testing.F) {
 	f.Add(uint8(0), encode(f, &pb.InternalRaftRequest{Header: &pb.RequestHeader{ID: 9}, Put: &pb.PutRequest{Key: []byte("k")}}))
-	f.Add(uint8(1), encode(f, roster.AddChange(roster.Member{ID: 1, PeerURLs: []string{"http://h:1"}})))
+	f.Add(uint8(1), encode(f, membership.AddChange(membership.Member{ID: 1, PeerURLs: []string{"http://h:1"}})))
 	f.Add(uint8(2), []byte{})
 	f.Add(uint8(3), encode(f, &pb.Metadata{NodeID: new(uint64(1))}))
-	f.Add(uint8(4), roster.EncodeImage([]roster.Member{{ID: 1, Name: "a"}}, []uint64{2}, "3.7.0"))
+	f.Add(uint8(4), membership.EncodeImage([]membership.Member{{ID: 1, Name: "a"}}, []uint64{2}, "3.7.0"))
 	f.Fuzz(func(t *testing.T, kind uint8, data []byte) {
 		s := Style{}
 		switch kind {

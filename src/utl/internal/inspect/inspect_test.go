@@ -14,7 +14,7 @@ import (
 	"quoin.dev/api/leasepb"
 	"quoin.dev/api/mvccpb"
 	"quoin.dev/storage/backend"
-	"quoin.dev/storage/roster"
+	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
 )
 
@@ -69,7 +69,7 @@ func TestRecords(t *testing.T) {
 	normal := func(data []byte) *raftpb.Entry {
 		return &raftpb.Entry{Index: new(uint64(4)), Term: new(uint64(2)), Type: raftpb.EntryNormal.Enum(), Data: data}
 	}
-	change := normal(encode(t, roster.AddChange(roster.Member{ID: 1, PeerURLs: []string{"http://h:1"}})))
+	change := normal(encode(t, membership.AddChange(membership.Member{ID: 1, PeerURLs: []string{"http://h:1"}})))
 	change.Type = raftpb.EntryConfChange.Enum()
 	place := `segment=0-1.wal offset=80 type=`
 	for _, c := range []struct {
@@ -93,7 +93,7 @@ func TestRecords(t *testing.T) {
 }
 
 func TestSnapshot(t *testing.T) {
-	image := roster.EncodeImage([]roster.Member{{ID: 31, Name: "n", PeerURLs: []string{"http://h:1"}, ClientURLs: []string{"http://c:1"}}}, []uint64{7}, "3.7.0")
+	image := membership.EncodeImage([]membership.Member{{ID: 31, Name: "n", PeerURLs: []string{"http://h:1"}, ClientURLs: []string{"http://c:1"}}}, []uint64{7}, "3.7.0")
 	s := &raftpb.Snapshot{Data: image, Metadata: &raftpb.SnapshotMetadata{Index: new(uint64(9)), Term: new(uint64(2)),
 		ConfState: &raftpb.ConfState{Voters: []uint64{31}}}}
 	want := `file=x.snap index=9 term=2 voters=[1f] version=3.7.0 members=[{id=1f name=n peerURLs=[http://h:1] clientURLs=[http://c:1] learner=false}] removed=[7]`

@@ -8,7 +8,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/storage/roster"
+	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
 )
 
@@ -21,7 +21,7 @@ func (s Style) Record(r wal.Record) Pairs {
 	case r.Entry != nil:
 		return append(out, s.Entry(r.Entry)...)
 	case r.HardState != nil:
-		return append(out, Pair{"term", r.HardState.GetTerm()}, Pair{"vote", roster.FormatID(r.HardState.GetVote())},
+		return append(out, Pair{"term", r.HardState.GetTerm()}, Pair{"vote", membership.FormatID(r.HardState.GetVote())},
 			Pair{"commit", r.HardState.GetCommit()})
 	case r.Mark != nil:
 		out = append(out, Pair{"index", r.Mark.Index}, Pair{"term", r.Mark.Term})
@@ -50,7 +50,7 @@ func (s Style) metadata(data []byte) Pairs {
 	if err := m.UnmarshalVT(data); err != nil {
 		return Pairs{{"problem", err.Error()}}
 	}
-	return Pairs{{"member", roster.FormatID(m.GetNodeID())}, {"cluster", roster.FormatID(m.GetClusterID())}}
+	return Pairs{{"member", membership.FormatID(m.GetNodeID())}, {"cluster", membership.FormatID(m.GetClusterID())}}
 }
 
 // Entry renders an entry and the request or the change of membership in it.
@@ -62,7 +62,7 @@ func (s Style) Entry(e *raftpb.Entry) Pairs {
 		if err := proto.Unmarshal(e.GetData(), change); err != nil {
 			return append(out, Pair{"problem", err.Error()})
 		}
-		out = append(out, Pair{"change", change.GetType().String()}, Pair{"member", roster.FormatID(change.GetNodeId())})
+		out = append(out, Pair{"change", change.GetType().String()}, Pair{"member", membership.FormatID(change.GetNodeId())})
 		if len(change.GetContext()) > 0 {
 			row, _ := s.textRow(nil, change.GetContext()) // never fails
 			out = append(out, Pair{"context", row[1].Value})
@@ -91,7 +91,7 @@ func confState(c *raftpb.ConfState) Pairs {
 		}
 		ids := []any{}
 		for _, id := range part.ids {
-			ids = append(ids, roster.FormatID(id))
+			ids = append(ids, membership.FormatID(id))
 		}
 		out = append(out, Pair{part.name, ids})
 	}
@@ -103,17 +103,17 @@ func (s Style) Snapshot(path string, snap *raftpb.Snapshot) Pairs {
 	meta := snap.GetMetadata()
 	out := Pairs{{"file", filepath.Base(path)}, {"index", meta.GetIndex()}, {"term", meta.GetTerm()}}
 	out = append(out, confState(meta.GetConfState())...)
-	image, err := roster.DecodeImage(snap.GetData())
+	image, err := membership.DecodeImage(snap.GetData())
 	if err != nil {
 		return append(out, Pair{"problem", err.Error()})
 	}
 	members, removed := []any{}, []any{}
 	for _, m := range image.Members {
-		members = append(members, Pairs{{"id", roster.FormatID(m.ID)}, {"name", m.Name}, {"peerURLs", list(m.PeerURLs)},
+		members = append(members, Pairs{{"id", membership.FormatID(m.ID)}, {"name", m.Name}, {"peerURLs", list(m.PeerURLs)},
 			{"clientURLs", list(m.ClientURLs)}, {"learner", m.IsLearner}})
 	}
 	for _, id := range image.Removed {
-		removed = append(removed, roster.FormatID(id))
+		removed = append(removed, membership.FormatID(id))
 	}
 	return append(out, Pair{"version", image.Version}, Pair{"members", members}, Pair{"removed", removed})
 }

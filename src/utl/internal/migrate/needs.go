@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/versionpb"
-	"quoin.dev/storage/v2request"
+	"quoin.dev/storage/state/legacy"
 )
 
 // Needs returns the oldest version that supports an entry. That is the newest version that introduced any of the entry's
@@ -18,7 +18,7 @@ func Needs(e *raftpb.Entry) (Version, error) {
 	if e.GetType() != raftpb.EntryNormal || len(e.GetData()) == 0 {
 		return Version{}, nil // every etcd version supports these
 	}
-	if _, err := v2request.Parse(e.GetData()); err == nil {
+	if _, err := legacy.ParseV2(e.GetData()); err == nil {
 		return Version{}, nil // written by etcd 3.5 or older
 	}
 	var request pb.InternalRaftRequest

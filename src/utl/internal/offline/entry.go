@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/storage/v2request"
+	"quoin.dev/storage/state/legacy"
 )
 
 // RequestIn returns the request of an entry, or nil if it has none. The request aliases the entry.
@@ -15,9 +15,9 @@ func RequestIn(e *raftpb.Entry) (*pb.InternalRaftRequest, error) {
 	if e.GetType() != raftpb.EntryNormal || len(e.GetData()) == 0 {
 		return nil, nil
 	}
-	if old, err := v2request.Parse(e.GetData()); err == nil {
+	if old, err := legacy.ParseV2(e.GetData()); err == nil {
 		r, err := old.Translate()
-		if _, changesV2 := errors.AsType[*v2request.KeysError](err); changesV2 {
+		if _, changesV2 := errors.AsType[*legacy.V2KeysError](err); changesV2 {
 			return nil, nil // the database never held these keys
 		}
 		return r, err

@@ -14,7 +14,6 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/version"
 	"quoin.dev/pkg/damage"
-	"quoin.dev/server/alarm"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/state/apply"
@@ -75,7 +74,7 @@ func (m *Machine) loadTables() (err error) {
 	if m.Members, err = membership.Load(v, m.DB, ClusterOptions); err != nil {
 		return err
 	}
-	if m.Alarms, err = alarm.Load(v, m.DB); err != nil {
+	if m.Alarms, err = apply.LoadAlarms(v, m.DB); err != nil {
 		return err
 	}
 	return m.Auth.Load(v, m.DB)

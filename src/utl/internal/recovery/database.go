@@ -10,7 +10,7 @@ import (
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/restore"
 	"quoin.dev/storage/snap"
-	"quoin.dev/storage/v2request"
+	"quoin.dev/storage/state/legacy"
 	"quoin.dev/utl/internal/offline"
 )
 
@@ -56,7 +56,7 @@ func (s *survivor) checkV2() error {
 		return nil
 	}
 	snapshot, _ := snap.ReadFile(vfs.OS(), snap.FilePath(layout.SnapDir(s.dir.Data), s.from)) // a complete log needs none
-	store, _ := v2request.Replay(snapshot.GetData(), s.log.Entries)                           // an image that is not a v2 store is empty
+	store, _ := legacy.ReplayV2(snapshot.GetData(), s.log.Entries)                            // an image that is not a v2 store is empty
 	if len(store.Keys) == 0 && !store.AuthEnabled {
 		return nil
 	}

@@ -16,10 +16,10 @@ import (
 	"quoin.dev/pkg/vfs"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/restore"
-	"quoin.dev/storage/roster"
 	"quoin.dev/storage/schema"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
 	"quoin.dev/utl/internal/offline"
 	"quoin.dev/utl/internal/storefile"
@@ -148,7 +148,7 @@ func (j *job) secureAuth(s *state, d *doubts) error {
 // keepOneMember removes all other members. The new directory has forgotten its votes, and may differ from theirs.
 func (j *job) keepOneMember(s *state, d *doubts) (*identity, error) {
 	members, complete := d.Members.Members(), s.lost[backend.Members] == nil && s.placed
-	if image, err := roster.DecodeImage(j.newestSnapshot().GetData()); err == nil && !complete {
+	if image, err := membership.DecodeImage(j.newestSnapshot().GetData()); err == nil && !complete {
 		members = append(members, image.Members...)
 	}
 	self, err := j.findSelf(members)
@@ -170,7 +170,7 @@ func (j *job) keepOneMember(s *state, d *doubts) (*identity, error) {
 			"If the others have a quorum, discard the result: this member can repair itself from them. "+
 			"Otherwise stop them, and add them again with empty data directories.", id.cluster)
 	} else if id.cluster == 0 {
-		id.cluster = roster.ClusterID([]uint64{self.ID})
+		id.cluster = membership.ClusterID([]uint64{self.ID})
 		addf(&j.report.Notes, "The cluster ID was lost with the WAL. It is %x now, which is the old one unless the cluster began with other members.",
 			id.cluster)
 	}
@@ -207,7 +207,7 @@ func (j *job) findSelf(members []schema.Member) (self schema.Member, err error) 
 		return self, nil
 	}
 	self = schema.Member{PeerURLs: []string{defaultPeerURL}}
-	self.ID = cmp.Or(id, roster.FoundingID(self.PeerURLs, defaultToken))
+	self.ID = cmp.Or(id, membership.FoundingID(self.PeerURLs, defaultToken))
 	addf(&j.report.Notes, "The member's peer URL was lost, and is %s now. Correct it with `quoinctl member update` before you add members.",
 		defaultPeerURL)
 	return self, nil
@@ -239,7 +239,7 @@ func (id *identity) writeLog(snapDir, walDir string) (err error) {
 		return err
 	}
 	err = dir.Save(&raftpb.Snapshot{
-		Data:     roster.EncodeImage([]schema.Member{id.self}, id.removed, id.version),
+		Data:     membership.EncodeImage([]schema.Member{id.self}, id.removed, id.version),
 		Metadata: &raftpb.SnapshotMetadata{Index: new(id.index), Term: new(id.term), ConfState: id.confState()},
 	})
 	if err != nil {

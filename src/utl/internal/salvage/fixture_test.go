@@ -27,8 +27,8 @@ import (
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/restore"
-	"quoin.dev/storage/roster"
 	"quoin.dev/storage/schema"
+	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
 	"quoin.dev/utl/internal/offline"
 )
@@ -184,7 +184,7 @@ func (w *writer) bootstrap(s story) {
 		ids = append(ids, selfID+1)
 	}
 	for _, id := range ids {
-		data, err := proto.Marshal(roster.AddChange(schema.Member{ID: id, PeerURLs: []string{fmt.Sprintf("http://m%x:2380", id)}}))
+		data, err := proto.Marshal(membership.AddChange(schema.Member{ID: id, PeerURLs: []string{fmt.Sprintf("http://m%x:2380", id)}}))
 		must(w.t, err)
 		w.append(&raftpb.Entry{Type: raftpb.EntryConfChange.Enum(), Term: new(uint64(foundingTerm)), Data: data})
 	}

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
-
-	"quoin.dev/ctl/internal/etcdversion"
 )
 
 // Software is what a member runs. Fields that cannot be determined are zero.
@@ -38,21 +36,21 @@ type Rollback struct {
 // checkRollback sets the report's ClusterVersion and Rollback. They never affect the verdict.
 func (an *analyzer) checkRollback() {
 	r := an.report
-	var cluster etcdversion.Version
+	var cluster EtcdVersion
 	for _, m := range an.facts.Members {
 		// A lagging member may not know yet that the migration was finalized.
-		if v := etcdversion.Parse(m.Software.ClusterVersion); v.Minor > cluster.Minor && !m.Excluded() {
+		if v := ParseEtcdVersion(m.Software.ClusterVersion); v.Minor > cluster.Minor && !m.Excluded() {
 			cluster, r.ClusterVersion = v, m.Software.ClusterVersion
 		}
 	}
-	if !cluster.Before(etcdversion.Current.Minor) || cluster.Before(4) {
+	if !cluster.Before(CurrentEtcdVersion.Minor) || cluster.Before(4) {
 		return
 	}
 	var older, raisers []string
 	var held, downgrading bool
 	for _, m := range an.facts.Members {
 		held, downgrading = held || m.Software.HoldsVersion, downgrading || m.Status.GetDowngradeInfo().GetEnabled()
-		switch v := etcdversion.Parse(m.Status.GetVersion()); {
+		switch v := ParseEtcdVersion(m.Status.GetVersion()); {
 		case v.Minor == cluster.Minor:
 			older = append(older, m.name())
 		case v.Minor > cluster.Minor && m.Software.Implementation != "" && m.Software.ClusterVersion == "":

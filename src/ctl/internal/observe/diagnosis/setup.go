@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"quoin.dev/ctl/internal/cmdline"
+	"quoin.dev/ctl/internal/term"
 )
 
 // Setup has the settings of a member that advice depends on. URLs and paths are withheld unless the user is logged in.
@@ -49,9 +49,9 @@ func (f Facts) recoverCommand(m *Member) string {
 }
 
 func (f Facts) recoverLine(s *Setup) string {
-	command := "quoinutl recover --data-dir " + cmdline.Word(cmp.Or(s.DataDir, "DATA_DIR"))
+	command := "quoinutl recover --data-dir " + term.Word(cmp.Or(s.DataDir, "DATA_DIR"))
 	if s.WALDir != "" {
-		command += " --wal-dir " + cmdline.Word(s.WALDir)
+		command += " --wal-dir " + term.Word(s.WALDir)
 	}
 	if f.automatic() {
 		command += " --pause"

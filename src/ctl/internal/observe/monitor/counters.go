@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"quoin.dev/ctl/internal/metrics"
+	"quoin.dev/ctl/internal/observe/probe"
 )
 
 // The metrics that quoin and etcd export with default flags. etcd has requestBuckets since 3.7.
@@ -34,7 +34,7 @@ type counter struct {
 type counters map[counter]float64
 
 // count sums the samples of one member over their labels.
-func count(samples []metrics.Sample) counters {
+func count(samples []probe.Sample) counters {
 	c := counters{}
 	for _, s := range samples {
 		switch {
@@ -64,7 +64,7 @@ func kind(request string) string {
 	return ""
 }
 
-func (c counters) countRequests(s metrics.Sample) {
+func (c counters) countRequests(s probe.Sample) {
 	for _, name := range []string{reads, writes, failed} {
 		c[counter{name: name}] += 0 // no such request yet is a rate of zero, not missing data
 	}

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"quoin.dev/client"
-	"quoin.dev/ctl/internal/metrics"
 	"quoin.dev/ctl/internal/observe/diagnosis"
+	"quoin.dev/ctl/internal/observe/probe"
 )
 
 // maxScrapeGap is the longest time that one point may cover.
@@ -25,11 +25,11 @@ type scraper struct {
 }
 
 // fetcher reads the named samples from the metrics of an endpoint.
-type fetcher func(ctx context.Context, endpoint string, names ...string) ([]metrics.Sample, error)
+type fetcher func(ctx context.Context, endpoint string, names ...string) ([]probe.Sample, error)
 
 func newScraper(cfg client.Config) *scraper {
-	return &scraper{fetch: func(ctx context.Context, endpoint string, names ...string) ([]metrics.Sample, error) {
-		samples, err := metrics.Fetch(ctx, cfg, endpoint, names...)
+	return &scraper{fetch: func(ctx context.Context, endpoint string, names ...string) ([]probe.Sample, error) {
+		samples, err := probe.FetchMetrics(ctx, cfg, endpoint, names...)
 		if err == nil && len(samples) == 0 {
 			return nil, errNoMetrics
 		}

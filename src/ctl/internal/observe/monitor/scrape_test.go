@@ -14,8 +14,8 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
-	"quoin.dev/ctl/internal/metrics"
 	"quoin.dev/ctl/internal/observe/diagnosis"
+	"quoin.dev/ctl/internal/observe/probe"
 )
 
 // page serves metrics in which every counter has the same value.
@@ -37,17 +37,17 @@ etcd_debugging_mvcc_events_total %[1]d
 }
 
 // fetchFrom serves each endpoint, which is an index, from its page. It uses no network, so that time can be simulated.
-func fetchFrom(pages [][]metrics.Sample) fetcher {
-	return func(_ context.Context, endpoint string, _ ...string) ([]metrics.Sample, error) {
+func fetchFrom(pages [][]probe.Sample) fetcher {
+	return func(_ context.Context, endpoint string, _ ...string) ([]probe.Sample, error) {
 		i, err := strconv.Atoi(endpoint)
 		return pages[i], err
 	}
 }
 
-func (p page) samples(t *testing.T) []metrics.Sample {
+func (p page) samples(t *testing.T) []probe.Sample {
 	server := httptest.NewServer(&p)
 	defer server.Close()
-	samples, err := metrics.Fetch(t.Context(), client.Config{}, server.URL, handled, requestBuckets, fsyncBuckets, commitBuckets, watchEvents)
+	samples, err := probe.FetchMetrics(t.Context(), client.Config{}, server.URL, handled, requestBuckets, fsyncBuckets, commitBuckets, watchEvents)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +79,7 @@ func TestChartsHaveNoSpikes(t *testing.T) {
 		{"idle", 2, []page{150, 7000}, "0 0 0 NaN NaN NaN NaN 0"},
 		{"pause", 60, []page{900, 8000}, none},
 	}
-	samples := make([][][]metrics.Sample, len(steps))
+	samples := make([][][]probe.Sample, len(steps))
 	for i, step := range steps {
 		for _, p := range step.pages {
 			samples[i] = append(samples[i], p.samples(t))

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"quoin.dev/api/usagepb"
-	"quoin.dev/ctl/internal/metrics"
+	"quoin.dev/ctl/internal/observe/probe"
 )
 
 // The metrics of etcd that stand in for the Usage service.
@@ -68,7 +68,7 @@ func (s *source) readUsage(ctx context.Context, fetch fetcher, endpoint string, 
 }
 
 // methodOf names a method as the Usage service does.
-func methodOf(s metrics.Sample) string {
+func methodOf(s probe.Sample) string {
 	if s.Labels["grpc_service"] == "grpc.health.v1.Health" {
 		return "Health" + s.Labels["grpc_method"]
 	}

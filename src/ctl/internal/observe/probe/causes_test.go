@@ -17,7 +17,6 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
-	"quoin.dev/ctl/internal/metrics"
 	"quoin.dev/ctl/internal/observe/diagnosis"
 	"quoin.dev/pkg/tlsfiles/certtest"
 )
@@ -38,10 +37,10 @@ func TestLostQuorumThatPreventsLoggingIn(t *testing.T) {
 }
 
 func TestLinksFromMetrics(t *testing.T) {
-	sample := func(name, remote string, value float64) metrics.Sample {
-		return metrics.Sample{Name: name, Labels: map[string]string{"Local": "a", "Remote": remote}, Value: value}
+	sample := func(name, remote string, value float64) Sample {
+		return Sample{Name: name, Labels: map[string]string{"Local": "a", "Remote": remote}, Value: value}
 	}
-	got := linksFromMetrics([]metrics.Sample{
+	got := linksFromMetrics([]Sample{
 		sample(activePeers, "b", 1), sample(activePeers, "c", 0),
 		sample(knownPeers, "a", 1), sample(knownPeers, "b", 1), sample(knownPeers, "c", 1), sample(knownPeers, "d", 0),
 		{Name: serverID, Labels: map[string]string{"server_id": "a"}, Value: 1},

@@ -11,7 +11,6 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
-	"quoin.dev/ctl/internal/etcdversion"
 	"quoin.dev/ctl/internal/observe/diagnosis"
 	"quoin.dev/ctl/internal/valueview"
 )
@@ -94,7 +93,7 @@ func parseDetails(trailer []string) (report details) {
 // software tells what m runs from its response. A gRPC proxy drops quoin's report, so a missing one means etcd only at the member's
 // own address, or with a version that quoin has never implemented.
 func (r probeResult) software(m *client.Member) diagnosis.Software {
-	if r.details.software.Implementation == "" && (r.isAt(m) || etcdversion.Parse(r.status.Version).Before(7)) {
+	if r.details.software.Implementation == "" && (r.isAt(m) || diagnosis.ParseEtcdVersion(r.status.Version).Before(7)) {
 		return diagnosis.Software{Implementation: "etcd", Version: oneLine(r.status.Version)}
 	}
 	return r.details.software

@@ -11,7 +11,6 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
-	"quoin.dev/ctl/internal/metrics"
 	"quoin.dev/ctl/internal/observe/diagnosis"
 )
 
@@ -86,8 +85,8 @@ func (p *Prober) observeLeaderless(c *client.Client, endpoint string) (diagnosis
 	}, err
 }
 
-func linksFromMetrics(samples []metrics.Sample) (report details) {
-	id := func(s metrics.Sample, label string) uint64 {
+func linksFromMetrics(samples []Sample) (report details) {
+	id := func(s Sample, label string) uint64 {
 		n, _ := strconv.ParseUint(s.Labels[label], 16, 64) // 0 is no member
 		return n
 	}
@@ -98,7 +97,7 @@ func linksFromMetrics(samples []metrics.Sample) (report details) {
 	}
 	for _, s := range samples {
 		if peer := id(s, "Remote"); s.Name == knownPeers && s.Value > 0 && report.member != 0 && peer != 0 && peer != report.member {
-			report.links = append(report.links, diagnosis.Link{Peer: peer, Connected: slices.ContainsFunc(samples, func(s metrics.Sample) bool {
+			report.links = append(report.links, diagnosis.Link{Peer: peer, Connected: slices.ContainsFunc(samples, func(s Sample) bool {
 				return s.Name == activePeers && s.Value > 0 && id(s, "Remote") == peer
 			})})
 		}

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"quoin.dev/ctl/internal/metrics"
 	"quoin.dev/ctl/internal/observe/diagnosis"
 	"quoin.dev/pkg/clusterurl"
 )
@@ -77,7 +76,7 @@ func (p *Prober) expiredCertificates(endpoint, peerURL string, outage bool) []di
 	return nil
 }
 
-func expiredInMetrics(samples []metrics.Sample, now time.Time) (expired []diagnosis.Certificate) {
+func expiredInMetrics(samples []Sample, now time.Time) (expired []diagnosis.Certificate) {
 	for _, s := range samples {
 		kind, notAfter := s.Labels["kind"], time.Unix(int64(s.Value), 0)
 		if s.Name != certificateExpiry || s.Labels["use"] != "peer" || kind != "certificate" && kind != "authority" || !now.After(notAfter) {
@@ -114,8 +113,8 @@ func (p *Prober) presentedCertificate(peerURL string) (leaf *x509.Certificate) {
 }
 
 // fetchMetrics reads the /metrics page of a client endpoint, which needs no login. Background goroutines may call it.
-func (p *Prober) fetchMetrics(endpoint string, timeout time.Duration, names ...string) ([]metrics.Sample, error) {
+func (p *Prober) fetchMetrics(endpoint string, timeout time.Duration, names ...string) ([]Sample, error) {
 	ctx, cancel := context.WithTimeout(p.cfg.Context, timeout)
 	defer cancel()
-	return metrics.Fetch(ctx, p.cfg, endpoint, names...)
+	return FetchMetrics(ctx, p.cfg, endpoint, names...)
 }

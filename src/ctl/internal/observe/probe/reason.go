@@ -13,9 +13,8 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
-	"quoin.dev/ctl/internal/errtext"
-	"quoin.dev/ctl/internal/etcdversion"
 	"quoin.dev/ctl/internal/observe/diagnosis"
+	"quoin.dev/ctl/internal/term"
 )
 
 // unreachableNonMembers lists the endpoints that do not respond and belong to no member. They are typos in --endpoints or former
@@ -60,7 +59,7 @@ func explainNoMemberList(answers []probeResult) (f diagnosis.Facts, err error) {
 // partialDenial returns an error if an old etcd, which gives anyone its status, has led to a member that does not. That member is
 // not down.
 func partialDenial(answers []probeResult) error {
-	if !slices.ContainsFunc(answers, func(ans probeResult) bool { return etcdversion.Parse(ans.status.GetVersion()).Before(6) }) {
+	if !slices.ContainsFunc(answers, func(ans probeResult) bool { return diagnosis.ParseEtcdVersion(ans.status.GetVersion()).Before(6) }) {
 		return nil
 	}
 	for _, ans := range answers {
@@ -129,7 +128,7 @@ func explainTransport(err error) string {
 	case err == nil:
 		return "unknown"
 	case errors.As(err, &unreachable) && len(unreachable.Endpoints) == 1:
-		return errtext.WithHints(unreachable.Endpoints[0].Reason)
+		return term.WithHints(unreachable.Endpoints[0].Reason)
 	case errors.Is(err, context.DeadlineExceeded):
 		return err.Error()
 	case status.Code(err) == codes.DeadlineExceeded:

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"quoin.dev/api/usagepb"
-	"quoin.dev/ctl/internal/metrics"
+	"quoin.dev/ctl/internal/observe/probe"
 	"quoin.dev/pkg/input"
 )
 
@@ -30,7 +30,7 @@ func (c *Cluster) Page(ctx context.Context, m Member, path string) ([]byte, erro
 func (c *Cluster) page(ctx context.Context, m Member, path string, timeout time.Duration) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	resp, err := metrics.Get(ctx, c.cfg, m.Endpoint, path)
+	resp, err := probe.GetPage(ctx, c.cfg, m.Endpoint, path)
 	if err != nil {
 		return nil, cmp.Or(errors.Unwrap(err), err) // without the URL, which the caller knows
 	}

@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"quoin.dev/client"
-	"quoin.dev/ctl/internal/metrics"
+	"quoin.dev/ctl/internal/observe/probe"
 )
 
 const memoryMetric = "process_resident_memory_bytes"
@@ -18,8 +18,8 @@ var ErrNoMemory = errors.New("could not find: " + memoryMetric)
 // ResidentMemory returns a member's resident memory in bytes. It reads /metrics on the client endpoint, which is
 // host:port or a URL.
 func ResidentMemory(ctx context.Context, endpoint string, secure *tls.Config) (int64, error) {
-	samples, err := metrics.Fetch(ctx, client.Config{TLS: secure}, endpoint, memoryMetric)
-	if err != nil && !errors.Is(err, metrics.ErrNotServed) {
+	samples, err := probe.FetchMetrics(ctx, client.Config{TLS: secure}, endpoint, memoryMetric)
+	if err != nil && !errors.Is(err, probe.ErrNotServed) {
 		return 0, fmt.Errorf("fetch error: %w", err)
 	}
 	if len(samples) == 0 {

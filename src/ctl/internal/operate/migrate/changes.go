@@ -3,7 +3,7 @@ package migrate
 import (
 	"math"
 
-	"quoin.dev/ctl/internal/etcdversion"
+	"quoin.dev/ctl/internal/observe/diagnosis"
 )
 
 // releases maps each affected minor version of etcd to its first patch release that behaves like quoin.
@@ -11,7 +11,7 @@ type releases map[int]int
 
 const never = math.MaxInt
 
-func (r releases) include(v etcdversion.Version) bool { return v.Patch < r[v.Minor] }
+func (r releases) include(v diagnosis.EtcdVersion) bool { return v.Patch < r[v.Minor] }
 
 // A remedy is printed once, with all changes that it applies to.
 type remedy struct {

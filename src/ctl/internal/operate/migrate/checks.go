@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"quoin.dev/ctl/internal/etcdversion"
 	"quoin.dev/ctl/internal/observe/diagnosis"
 	"quoin.dev/ctl/internal/observe/probe"
 	"quoin.dev/ctl/internal/operate/admin"
@@ -56,7 +55,7 @@ func checkVersions(members admin.Members) Check {
 		case v.Before(4):
 			return check(failed, " Upgrade to etcd 3.4 first.")
 		case !supported:
-			return check(failed, fmt.Sprintf(" This release of quoin replaces etcd 3.4 to %s; use a newer one.", etcdversion.Current.Series()))
+			return check(failed, fmt.Sprintf(" This release of quoin replaces etcd 3.4 to %s; use a newer one.", diagnosis.CurrentEtcdVersion.Series()))
 		case m.Status.GetDowngradeInfo().GetEnabled():
 			return check(failed, " A downgrade is in progress; finish or cancel it first.")
 		case v.Minor != versionOf(old[0]).Minor:

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strings"
 
-	"quoin.dev/ctl/internal/etcdversion"
+	"quoin.dev/ctl/internal/observe/diagnosis"
 	"quoin.dev/ctl/internal/operate/admin"
 )
 
 // witness is an etcd member on which the changes are probed.
 type witness struct {
-	version etcdversion.Version
+	version diagnosis.EtcdVersion
 	get     func(path string) error
 }
 

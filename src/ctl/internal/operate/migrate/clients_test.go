@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"quoin.dev/ctl/internal/etcdversion"
+	"quoin.dev/ctl/internal/observe/diagnosis"
 	"quoin.dev/ctl/internal/operate/admin"
 )
 
@@ -23,7 +23,7 @@ func TestChangesForClients(t *testing.T) {
 		"no authentication": {"3.4.23", admin.ErrNoPage, false, "/livez", "login"},
 		"other HTTP method": {"3.4.23", admin.ErrPageStatus, false, "/config/local/log", "/v3beta"},
 	} {
-		w := witness{etcdversion.Parse(test.version), func(string) error { return test.page }}
+		w := witness{diagnosis.ParseEtcdVersion(test.version), func(string) error { return test.page }}
 		if got := fmt.Sprint(checkClients([]witness{w}, test.auth)); !strings.Contains(got, test.has) || strings.Contains(got, test.lacks) {
 			t.Errorf("%s: want %q and not %q in %s", name, test.has, test.lacks, got)
 		}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"quoin.dev/client"
-	"quoin.dev/ctl/internal/etcdversion"
+	"quoin.dev/ctl/internal/observe/diagnosis"
 	"quoin.dev/ctl/internal/operate/admin"
 	"quoin.dev/ctl/internal/term"
 )
@@ -44,7 +44,7 @@ func Finalize(ctx context.Context, cluster Finalizer, r *term.Runner) (*Finaliza
 		return nil, explainDenial(err)
 	}
 	result := &Finalization{ClusterVersion: from.String(), Members: describe(members)}
-	to := etcdversion.Version{Minor: etcdversion.Current.Minor}
+	to := diagnosis.EtcdVersion{Minor: diagnosis.CurrentEtcdVersion.Minor}
 	if from.Minor >= to.Minor {
 		if err := r.Track(func(p *term.Progress) error { return confirm(ctx, cluster, p) }); err != nil {
 			return nil, err
@@ -83,17 +83,17 @@ func Finalize(ctx context.Context, cluster Finalizer, r *term.Runner) (*Finaliza
 }
 
 // validate returns the cluster version and a member that can raise it.
-func validate(ctx context.Context, cluster Finalizer, members admin.Members) (via admin.Member, from etcdversion.Version, err error) {
-	if older := members.Where(func(m admin.Member) bool { return versionOf(m).Before(etcdversion.Current.Minor) }); len(older) > 0 {
+func validate(ctx context.Context, cluster Finalizer, members admin.Members) (via admin.Member, from diagnosis.EtcdVersion, err error) {
+	if older := members.Where(func(m admin.Member) bool { return versionOf(m).Before(diagnosis.CurrentEtcdVersion.Minor) }); len(older) > 0 {
 		return via, from, fmt.Errorf("cannot finalize the migration: first switch %s to quoin", withSoftware(older))
 	}
 	for _, m := range members.LeaderFirst() {
 		if version, err := cluster.Finalize(ctx, m, client.DowngradeValidate); !errors.Is(err, admin.ErrUnsupported) {
-			return m, etcdversion.Parse(version), err
+			return m, diagnosis.ParseEtcdVersion(version), err
 		}
 	}
 	if len(members.Where(lacksVersion)) == 0 {
-		return via, etcdversion.Version{Minor: etcdversion.Current.Minor}, nil
+		return via, diagnosis.EtcdVersion{Minor: diagnosis.CurrentEtcdVersion.Minor}, nil
 	}
 	return via, from, errors.New("no reachable voting member holds the cluster version; it rises on its own once all members are up, " +
 		"unless a downgrade is in progress")
@@ -101,7 +101,7 @@ func validate(ctx context.Context, cluster Finalizer, members admin.Members) (vi
 
 // lacksVersion reports whether a member is not known to have the new cluster version. etcd shows it only as its storage version.
 func lacksVersion(m admin.Member) bool {
-	return etcdversion.Parse(cmp.Or(m.Software.ClusterVersion, m.Status.GetStorageVersion())).Minor < etcdversion.Current.Minor
+	return diagnosis.ParseEtcdVersion(cmp.Or(m.Software.ClusterVersion, m.Status.GetStorageVersion())).Minor < diagnosis.CurrentEtcdVersion.Minor
 }
 
 func confirm(ctx context.Context, cluster Finalizer, p *term.Progress) error {

@@ -9,8 +9,8 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
+	"quoin.dev/ctl/internal/keys"
 	"quoin.dev/ctl/internal/observe/probe"
-	"quoin.dev/ctl/permission"
 )
 
 // table maps the printable names of items to their contents, which are never empty.
@@ -128,7 +128,7 @@ func (r reader) user(ctx context.Context, name string) ([]string, error) {
 
 // role returns a role's permissions. Those of root have no effect, and versions report them differently.
 func (r reader) role(ctx context.Context, name string) (permissions []string, err error) {
-	if name == permission.Root {
+	if name == keys.RootRole {
 		return nil, nil
 	}
 	resp, err := r.RoleGet(ctx, name)

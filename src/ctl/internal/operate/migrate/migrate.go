@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"quoin.dev/api/rpctypes"
-	"quoin.dev/ctl/internal/etcdversion"
+	"quoin.dev/ctl/internal/observe/diagnosis"
 	"quoin.dev/ctl/internal/operate/admin"
 )
 
@@ -28,7 +28,9 @@ func describe(members admin.Members) []Member {
 }
 
 // versionOf returns the etcd version that a member implements.
-func versionOf(m admin.Member) etcdversion.Version { return etcdversion.Parse(m.Status.GetVersion()) }
+func versionOf(m admin.Member) diagnosis.EtcdVersion {
+	return diagnosis.ParseEtcdVersion(m.Status.GetVersion())
+}
 
 // withSoftware lists members as in "a (etcd 3.5.21), b (quoin 0.1.0)".
 func withSoftware(members admin.Members) string {

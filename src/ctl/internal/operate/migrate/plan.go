@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"quoin.dev/ctl/internal/etcdversion"
+	"quoin.dev/ctl/internal/observe/diagnosis"
 	"quoin.dev/ctl/internal/operate/admin"
 )
 
@@ -70,13 +70,13 @@ func (r *rehearser) steps(old admin.Members) []string {
 			steps = append(steps, fmt.Sprintf("Repeat steps %d and %d on %s.", len(steps)-1, len(steps), order))
 		}
 	}
-	if from.Before(etcdversion.Current.Minor) {
+	if from.Before(diagnosis.CurrentEtcdVersion.Minor) {
 		steps = append(steps, "When you no longer need the way back, run "+r.command("migrate", "finalize")+".")
 	}
 	return steps
 }
 
-func (r *rehearser) wayBack(to etcdversion.Version) []string {
+func (r *rehearser) wayBack(to diagnosis.EtcdVersion) []string {
 	swap := "On one member at a time, the leader last, stop quoin and start etcd %s with its old settings on the same data directory."
 	if r.result.Method == stopAll {
 		swap = "Stop quoin on all members, then start etcd %s with its old settings on the same data directories."

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"quoin.dev/client"
-	"quoin.dev/ctl/internal/cmdline"
 	"quoin.dev/ctl/internal/observe/diagnosis"
 	"quoin.dev/ctl/internal/operate/admin"
 	"quoin.dev/ctl/internal/operate/scratch"
@@ -27,7 +26,7 @@ type Options struct {
 	// Timeout bounds each request, except for the snapshot.
 	Timeout time.Duration
 	// Shell writes the suggested commands.
-	Shell cmdline.Shell
+	Shell term.Shell
 }
 
 // Rehearsal is the result of Rehearse. Only a ready one has a method, steps and a way back.

@@ -11,7 +11,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 
-	"quoin.dev/proxy/inflight"
+	"quoin.dev/proxy/internal/upstream"
 )
 
 // checkKey holds the inputs of a check. start is nonzero only for an invalid request.
@@ -29,7 +29,7 @@ type checkResult struct {
 
 // startCheck starts the check of a new watcher. Identical watchers that arrive while a check is in flight share the next one.
 // It waits while the checks fill their memory. An error fails the whole stream.
-func (s *Server) startCheck(ctx context.Context, md metadata.MD, k checkKey) (*inflight.Call[checkResult], error) {
+func (s *Server) startCheck(ctx context.Context, md metadata.MD, k checkKey) (*upstream.Call[checkResult], error) {
 	var leaderless <-chan time.Time
 	if k.leader {
 		leaderless = time.After(s.timing.leaderless)

@@ -99,11 +99,11 @@ func (s *Server) runFailover() {
 
 // survey returns the revision of each member that is in use, and the streams that wait for its events. It cancels streams whose watch is
 // not created in time; their member is unknown.
-func (s *Server) survey() (revisions map[uint64]int64, idle map[uint64][]*upstream) {
+func (s *Server) survey() (revisions map[uint64]int64, idle map[uint64][]*memberStream) {
 	if s.open.Load() == 0 {
 		return nil, nil
 	}
-	revisions, idle = map[uint64]int64{}, map[uint64][]*upstream{}
+	revisions, idle = map[uint64]int64{}, map[uint64][]*memberStream{}
 	probed := s.probeRevision()
 	if probed != nil {
 		revisions[probed.MemberId] = probed.Revision

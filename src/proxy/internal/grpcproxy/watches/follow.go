@@ -17,7 +17,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/proxy/internal/sized"
+	"quoin.dev/proxy/internal/upstream"
 )
 
 // errRestartWatch makes the feed open a new upstream stream. errTokenExpired ends the streams of clients that must authenticate
@@ -104,7 +104,7 @@ func (f *feed) follow(acceptRedirect bool) error {
 	defer opened()
 	in := &intake{feed: f}
 	defer in.release()
-	ctx, cancel := context.WithCancel(sized.WithAdmit(f.ctx, in.admit))
+	ctx, cancel := context.WithCancel(upstream.WithAdmit(f.ctx, in.admit))
 	defer cancel()
 	if acceptRedirect {
 		ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.MetadataRedirectKey, "true")
@@ -120,7 +120,7 @@ func (f *feed) follow(acceptRedirect bool) error {
 		_, err = stream.Recv() // Recv reports the cause
 		return err
 	}
-	f.connected(&upstream{Watch_WatchClient: stream, cancel: cancel, feed: f})
+	f.connected(&memberStream{Watch_WatchClient: stream, cancel: cancel, feed: f})
 	defer f.connected(nil)
 	f.limitOpening(ctx, opened)
 	for {
@@ -144,7 +144,7 @@ func (f *feed) follow(acceptRedirect bool) error {
 	}
 }
 
-func (f *feed) connected(u *upstream) {
+func (f *feed) connected(u *memberStream) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.progress.upstream = u

@@ -27,7 +27,7 @@ type intake struct {
 	overdraws bool   // it has memory.overdraft
 }
 
-// admit is a sized.Admit.
+// admit is an upstream.Admit.
 func (in *intake) admit(ctx context.Context, bytes int64) error {
 	in.feed.recordResponse(bytes)
 	if bytes <= unchargedBytes {

@@ -15,7 +15,7 @@ import (
 	"quoin.dev/pkg/testkit"
 
 	"quoin.dev/proxy/internal/kit"
-	"quoin.dev/proxy/internal/sized"
+	"quoin.dev/proxy/internal/upstream"
 )
 
 func TestRefusalHasAHeaderBeforeTheClusterResponds(t *testing.T) {
@@ -51,7 +51,7 @@ func TestCreatesWaitForTheMemoryOfTheirChecks(t *testing.T) {
 	}
 }
 
-// admittingWatch asks for the memory of each response, as package sized does, and counts its streams.
+// admittingWatch asks for the memory of each response, as package upstream does, and counts its streams.
 type admittingWatch struct {
 	pb.WatchClient
 	opened atomic.Int32
@@ -59,7 +59,7 @@ type admittingWatch struct {
 
 func (w *admittingWatch) Watch(ctx context.Context, opts ...grpc.CallOption) (pb.Watch_WatchClient, error) {
 	stream, err := w.WatchClient.Watch(ctx, opts...)
-	if sized.AdmitOf(ctx) == nil { // a probe
+	if upstream.AdmitOf(ctx) == nil { // a probe
 		return stream, err
 	}
 	w.opened.Add(1)
@@ -76,16 +76,16 @@ func (s admittingStream) Recv() (*pb.WatchResponse, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r, sized.AdmitOf(s.ctx)(s.ctx, int64(r.SizeVT()))
+	return r, upstream.AdmitOf(s.ctx)(s.ctx, int64(r.SizeVT()))
 }
 
 func TestFeedThatWaitsForMemoryKeepsItsStream(t *testing.T) {
 	const capacityBytes = 1 << 20
-	var upstream *admittingWatch
+	var admitting *admittingWatch
 	var reclaims atomic.Int32
 	s := newSetup(t, nil, func(o *Options) {
-		upstream = &admittingWatch{WatchClient: o.Watch}
-		o.Watch = upstream
+		admitting = &admittingWatch{WatchClient: o.Watch}
+		o.Watch = admitting
 		o.Balance = func(_, _ int64) int64 {
 			reclaims.Add(1)
 			return capacityBytes
@@ -96,9 +96,9 @@ func TestFeedThatWaitsForMemoryKeepsItsStream(t *testing.T) {
 	s.server.memory.add(capacityBytes)
 	s.put("a", string(make([]byte, 1000)))
 	testkit.WaitFor(t, "the feed to wait", func() bool { return s.server.memory.waiters.Load() > 0 })
-	opened, later := upstream.opened.Load(), reclaims.Load()+4*reclaimsPerStall // four times timing.silence
+	opened, later := admitting.opened.Load(), reclaims.Load()+4*reclaimsPerStall // four times timing.silence
 	testkit.WaitFor(t, "several idle checks", func() bool { return reclaims.Load() > later })
-	if n := upstream.opened.Load() - opened; n > 0 {
+	if n := admitting.opened.Load() - opened; n > 0 {
 		t.Errorf("the feed opened %d more streams", n)
 	}
 	s.server.memory.add(-capacityBytes)

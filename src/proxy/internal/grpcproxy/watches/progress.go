@@ -11,9 +11,9 @@ import (
 
 // progress tracks a feed's progress requests. feed.mu guards it.
 type progress struct {
-	upstream     *upstream // nil while there is none
-	received     uint64    // number of upstream responses
-	lastReceived uint64    // received, as of the last idle check
+	upstream     *memberStream // nil while there is none
+	received     uint64        // number of upstream responses
+	lastReceived uint64        // received, as of the last idle check
 
 	// answers counts the cluster's progress responses. wanted is the highest count that a caller waits for. polling is set while
 	// pollProgress runs.
@@ -22,8 +22,8 @@ type progress struct {
 	waiters         []*stream // woken by each progress response
 }
 
-// upstream is one stream to a member.
-type upstream struct {
+// memberStream is one stream to a member.
+type memberStream struct {
 	pb.Watch_WatchClient
 	cancel context.CancelFunc
 	feed   *feed
@@ -64,7 +64,7 @@ func (f *feed) pollProgress() {
 	var (
 		silent   time.Time
 		received uint64
-		to       *upstream
+		to       *memberStream
 		patience = f.server.timing.silence
 	)
 	for {

@@ -7,7 +7,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/proxy/inflight"
+	"quoin.dev/proxy/internal/upstream"
 )
 
 // maxQueuedRequests bounds the queued requests of a stream. Their checks run concurrently.
@@ -20,13 +20,13 @@ const noMemoryReason = "etcdserver: too many watchers for the memory of this pro
 type request struct {
 	*pb.WatchRequest
 	source source
-	check  *inflight.Call[checkResult] // nil for a create request if there is no memory
+	check  *upstream.Call[checkResult] // nil for a create request if there is no memory
 }
 
 // receive reads requests until the stream ends.
 func (s *stream) receive(ctx context.Context) {
 	defer s.abandonChecks()
-	var last *inflight.Call[checkResult]
+	var last *upstream.Call[checkResult]
 	for {
 		r, err := s.client.Recv()
 		if err != nil {

@@ -11,7 +11,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 
-	caller "quoin.dev/proxy/internal/upstream"
+	"quoin.dev/proxy/internal/upstream"
 	"quoin.dev/server/rpc/overload"
 )
 
@@ -49,9 +49,9 @@ type stream struct {
 // Watch serves one client stream.
 func (s *Server) Watch(client grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]) error {
 	ctx := client.Context()
-	md, _ := metadata.FromOutgoingContext(caller.Forward(ctx))
+	md, _ := metadata.FromOutgoingContext(upstream.Forward(ctx))
 	st := &stream{
-		server: s, client: client, call: overload.CallOf(ctx), md: md, token: caller.Token(ctx), leader: caller.WantsLeader(ctx),
+		server: s, client: client, call: overload.CallOf(ctx), md: md, token: upstream.Token(ctx), leader: upstream.WantsLeader(ctx),
 		requests: make(chan *request, maxQueuedRequests), failed: make(chan error, 1), watchers: map[int64]*watcher{},
 	}
 	if !st.keep(streamBytes) {

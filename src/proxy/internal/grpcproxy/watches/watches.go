@@ -27,7 +27,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/proxy/inflight"
+	"quoin.dev/proxy/internal/upstream"
 )
 
 // Defaults of Options.
@@ -70,7 +70,7 @@ type Server struct {
 	opening chan struct{} // a value for each catch-up feed that awaits its first events
 	wide    chan struct{} // a value for each feed that uses WideWatch
 
-	checks     inflight.Group[checkKey, checkResult]
+	checks     upstream.Group[checkKey, checkResult]
 	checkSlots chan struct{} // a value for each check that has not ended
 	slotted    sync.Map      // of those checks, without values
 

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"quoin.dev/pkg/meter"
-	"quoin.dev/pkg/stall"
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/errs"
@@ -35,7 +34,7 @@ type Monitor struct {
 	Health  *State
 	Node    Node
 	// Applying times the current batch of entries. Committing times its commit, which blocks while the database is too far behind.
-	Applying, Committing *stall.Watch
+	Applying, Committing *meter.StallWatch
 	// FlushOverdueFor is backend.Backend.OverdueFor.
 	FlushOverdueFor func(now time.Time) time.Duration
 	// Read waits until a linearizable read can be served.

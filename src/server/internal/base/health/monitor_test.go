@@ -13,14 +13,13 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/pkg/meter"
-	"quoin.dev/pkg/stall"
 	"quoin.dev/server/config"
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base"
 )
 
 type node struct {
-	wal, awaiting, flush stall.Watch
+	wal, awaiting, flush meter.StallWatch
 	peersFaster          bool
 	unfit                atomic.Bool
 	stalledChecks        atomic.Int64
@@ -42,7 +41,7 @@ func (n *node) read(context.Context) error {
 func startMonitor(t *testing.T, n *node) *Monitor {
 	m := &Monitor{
 		Config: config.Default(), Stopper: base.NewStopper(), Stalls: new(meter.Counter), Health: New(zap.NewNop()), Node: n,
-		Applying: new(stall.Watch), Committing: new(stall.Watch), PeerKeepsUp: func(time.Time) bool { return n.peersFaster },
+		Applying: new(meter.StallWatch), Committing: new(meter.StallWatch), PeerKeepsUp: func(time.Time) bool { return n.peersFaster },
 		FlushOverdueFor: n.flush.For, OnStalled: func() { n.stalledChecks.Add(1) }, Read: n.read,
 	}
 	m.Stopper.Go(m.Run)
@@ -63,7 +62,7 @@ func TestSlowDisk(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w, n := NewWithT(t), &node{peersFaster: c.peersFaster}
 			m := startMonitor(t, n)
-			for _, write := range []*stall.Watch{&n.wal, m.Committing} {
+			for _, write := range []*meter.StallWatch{&n.wal, m.Committing} {
 				write.Begin()
 				time.Sleep(c.took)
 				w.Expect(m.Health.Check(Ready) == nil).To(Equal(c.ready), name)
@@ -157,7 +156,7 @@ func TestFindingsStartAndEndAtTheirThresholds(t *testing.T) {
 					}
 				}
 			}
-			operation := map[string]*stall.Watch{
+			operation := map[string]*meter.StallWatch{
 				"wal": &n.wal, "awaiting": &n.awaiting, "flush": &n.flush, "applying": m.Applying, "committing": m.Committing,
 			}[c.operation]
 			for _, took := range c.took {
@@ -181,7 +180,7 @@ func TestProbeFailsOnlyBeyondItsBound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, n := NewWithT(t), new(node)
 		m := startMonitor(t, n)
-		for what, operation := range map[string]*stall.Watch{"a WAL write": &n.wal, "applying a batch of entries": m.Applying} {
+		for what, operation := range map[string]*meter.StallWatch{"a WAL write": &n.wal, "applying a batch of entries": m.Applying} {
 			operation.Begin()
 			time.Sleep(time.Second)
 			w.Expect(m.Probe(t.Context(), time.Second)).To(Succeed())

@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"quoin.dev/server/internal/base/timeouts"
+	"quoin.dev/server/internal/base"
 	"quoin.dev/storage/state/membership"
 )
 
@@ -104,7 +104,7 @@ func (a *Agent) limit(n need, delayed bool) time.Duration {
 
 func (a *Agent) hasQuorum(m *Member) bool {
 	since := m.Leaderless()
-	return since.IsZero() || time.Since(since) < timeouts.Scale(quorumLostAfter, a.ElectionTimeout)
+	return since.IsZero() || time.Since(since) < base.ScaleTimeout(quorumLostAfter, a.ElectionTimeout)
 }
 
 // needOf returns notNeeded if the other voters have a quorum without the given one. Of the members that are shutting down, those that

@@ -12,7 +12,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/server/internal/cluster/topology"
+	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/data/store"
 	"quoin.dev/storage/state/membership"
 )
@@ -28,7 +28,7 @@ func TestDrainWithoutQuorumWaitsForScaleDown(t *testing.T) {
 			cluster, began := membership.New(store.Discard{}, membership.Options{}), time.Now()
 			cluster.Seed(a.founders(3))
 			a.Attach(&Member{
-				Topology: topology.View{
+				Topology: leadership.Topology{
 					ID: a.listed[1].ID, Cluster: func() *membership.Cluster { return cluster }, ActiveSince: func(uint64) time.Time { return time.Time{} },
 				},
 				Applied: func() uint64 { return 1 }, Ready: func() bool { return false }, Leaderless: func() time.Time { return began.Add(-time.Hour) },
@@ -58,7 +58,7 @@ func TestDrainNoticesPromotionWhilePeersRespond(t *testing.T) {
 				return nil, syscall.ECONNREFUSED
 			}}}
 			a.Attach(&Member{
-				Topology: topology.View{ID: a.listed[1].ID, Cluster: cluster.Load, ActiveSince: func(uint64) time.Time { return time.Time{} }},
+				Topology: leadership.Topology{ID: a.listed[1].ID, Cluster: cluster.Load, ActiveSince: func(uint64) time.Time { return time.Time{} }},
 				Applied:  func() uint64 { return 1 }, Ready: func() bool { return true }, Leaderless: func() time.Time { return time.Time{} },
 			})
 			began := time.Now()

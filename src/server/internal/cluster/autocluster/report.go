@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"quoin.dev/server/internal/base/timeouts"
+	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/storage/state/membership"
 )
@@ -130,7 +130,7 @@ func (a *Agent) askWith(ctx context.Context, members []membership.Member, query 
 
 // fetch returns the report of the process at a peer URL. Any member that responds gets one, because it may have data.
 func (a *Agent) fetch(ctx context.Context, peerURL string, query url.Values) (*Report, error) {
-	ctx, cancel := timeouts.AfterLookup(ctx, timeouts.Scale(askTimeout, a.ElectionTimeout))
+	ctx, cancel := base.AfterLookup(ctx, base.ScaleTimeout(askTimeout, a.ElectionTimeout))
 	defer cancel()
 	r := new(Report)
 	err := peerhttp.Client{HTTP: a.Client}.JSON(ctx, peerhttp.Request{URL: peerURL, Path: Path + "?" + query.Encode()}, r)

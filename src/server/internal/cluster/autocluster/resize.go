@@ -9,8 +9,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"quoin.dev/server/internal/base/timeouts"
-	"quoin.dev/server/internal/cluster/topology"
+	"quoin.dev/server/internal/base"
+	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/storage/state/membership"
 )
 
@@ -26,7 +26,7 @@ const (
 // Member is the running member that an Agent acts on.
 type Member struct {
 	ClusterID uint64
-	Topology  topology.View
+	Topology  leadership.Topology
 	// Applied returns the applied index, Leader the ID of the leader or 0, and Ready the value of Report.Ready.
 	Applied, Leader func() uint64
 	Ready           func() bool
@@ -119,7 +119,7 @@ func (a *Agent) resize(ctx context.Context, m *Member, failing *failure) {
 }
 
 func (a *Agent) take(ctx context.Context, m *Member, s step) error {
-	ctx, cancel := context.WithTimeout(ctx, timeouts.Scale(stepTimeout, a.ElectionTimeout))
+	ctx, cancel := context.WithTimeout(ctx, base.ScaleTimeout(stepTimeout, a.ElectionTimeout))
 	defer cancel()
 	switch s.action {
 	case add:
@@ -138,7 +138,7 @@ func (a *Agent) candidates(members []membership.Member) (list []membership.Membe
 	defer a.mu.Unlock()
 	for position, l := range a.listed {
 		isMember := slices.ContainsFunc(members, func(m membership.Member) bool { return a.positionOf(m) == position })
-		if !isMember && time.Since(a.asked[position]) < timeouts.Scale(askedWithin, a.ElectionTimeout) {
+		if !isMember && time.Since(a.asked[position]) < base.ScaleTimeout(askedWithin, a.ElectionTimeout) {
 			list = append(list, l)
 		}
 	}

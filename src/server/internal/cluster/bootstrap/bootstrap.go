@@ -1,6 +1,7 @@
-// Package bootstrap determines the identity of a member that starts without data.
+// Package bootstrap introduces a member to its cluster: it finds the identity of one that starts without data, and publishes its
+// name and URLs.
 //
-// The member either founds a new cluster or joins a running cluster that has added it.
+// A member without data either founds a new cluster or joins a running cluster that has added it.
 package bootstrap
 
 import (

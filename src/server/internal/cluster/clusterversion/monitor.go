@@ -14,8 +14,7 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/base"
-	"quoin.dev/server/internal/base/timeouts"
-	"quoin.dev/server/internal/cluster/topology"
+	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/server/internal/consensus/readindex"
 	"quoin.dev/server/internal/request/proposal"
@@ -35,7 +34,7 @@ type Manager struct {
 	Logger   *zap.Logger
 	Stopper  *base.Stopper
 	Node     interface{ Leader() uint64 }
-	Topology topology.View
+	Topology leadership.Topology
 	Reads    readindex.Waiter
 	Proposer proposal.Sender
 	Peers    peerhttp.Client
@@ -105,7 +104,7 @@ func (m *Manager) setVersion(ctx context.Context, now, next string) error {
 // serverVersions returns the server version of each member, or nil for one that is unreachable, and whether any has
 // --hold-cluster-version.
 func (m *Manager) serverVersions(ctx context.Context, members []membership.Member) (versions []*membership.Minor, holdRequested bool) {
-	ctx, cancel := context.WithTimeout(ctx, timeouts.Scale(versionTimeout, m.Config.Raft.ElectionTimeout))
+	ctx, cancel := context.WithTimeout(ctx, base.ScaleTimeout(versionTimeout, m.Config.Raft.ElectionTimeout))
 	defer cancel()
 	reports := make([]peerhttp.VersionReport, len(members))
 	var asking sync.WaitGroup

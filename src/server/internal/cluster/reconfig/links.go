@@ -9,8 +9,6 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/base"
-	"quoin.dev/server/internal/base/timeouts"
-	"quoin.dev/server/internal/cluster/topology"
 	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/consensus/peer"
 	"quoin.dev/server/internal/consensus/peerhttp"
@@ -35,7 +33,7 @@ type LinkDeps struct {
 	Logger     *zap.Logger
 	Stopper    *base.Stopper
 	Transport  *peer.Transport
-	Topology   topology.View
+	Topology   leadership.Topology
 	Reads      readindex.Waiter
 	Leadership *leadership.Controller
 	Peers      peerhttp.Client
@@ -99,7 +97,7 @@ func (l *Links) drain(id uint64) {
 // everyone. So this member stays if a quorum still serves it and its log has no such removal.
 func (l *Links) ReportRemoved(by uint64) {
 	l.Stopper.Go(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), timeouts.Scale(confirmTimeout, l.Config.Raft.ElectionTimeout))
+		ctx, cancel := context.WithTimeout(context.Background(), base.ScaleTimeout(confirmTimeout, l.Config.Raft.ElectionTimeout))
 		defer cancel()
 		if err := l.Reads.Wait(ctx); err == nil && !l.Topology.Cluster().IsRemoved(l.ID) {
 			l.Logger.Warn("ignoring a removal notice that the quorum does not confirm; the peer that sent it has left this cluster: "+

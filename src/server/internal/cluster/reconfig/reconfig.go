@@ -15,7 +15,6 @@ import (
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/stats"
-	"quoin.dev/server/internal/cluster/topology"
 	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/server/internal/consensus/raftnode"
@@ -37,7 +36,7 @@ type Changer struct {
 	Stopper    *base.Stopper
 	Meter      *stats.Meter
 	Node       *raftnode.Node
-	Topology   topology.View
+	Topology   leadership.Topology
 	Reads      readindex.Waiter
 	Leadership *leadership.Controller
 	Peers      peerhttp.Client

@@ -9,7 +9,7 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/errs"
-	"quoin.dev/server/internal/cluster/topology"
+	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/data/store"
 	"quoin.dev/storage/state/membership"
 )
@@ -18,7 +18,7 @@ import (
 func threeVoters(t *testing.T, since time.Time) (*Changer, map[uint64]time.Time) {
 	cluster := membership.New(store.Discard{}, membership.Options{})
 	active := map[uint64]time.Time{2: since, 3: since}
-	c := &Changer{ID: 1, Config: config.Default(), Topology: topology.View{
+	c := &Changer{ID: 1, Config: config.Default(), Topology: leadership.Topology{
 		ID: 1, Cluster: func() *membership.Cluster { return cluster }, ActiveSince: func(id uint64) time.Time { return active[id] },
 		Stalled: func(uint64) bool { return false },
 	}}

@@ -1,4 +1,4 @@
-// Package leadership follows who leads the cluster, and moves leadership when that shortens an outage.
+// Package leadership follows who leads the cluster and who is connected, and moves leadership when that shortens an outage.
 package leadership
 
 import (

@@ -12,8 +12,6 @@ import (
 	"quoin.dev/server/config"
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base"
-	"quoin.dev/server/internal/base/timeouts"
-	"quoin.dev/server/internal/cluster/topology"
 	"quoin.dev/storage/state/membership"
 )
 
@@ -49,7 +47,7 @@ type Controller struct {
 	Logger   *zap.Logger
 	Stopper  *base.Stopper
 	Node     Node
-	Topology topology.View
+	Topology Topology
 	Tracker  *Tracker
 	// Append commits an entry that changes nothing.
 	Append func(context.Context) error
@@ -90,7 +88,7 @@ func (c *Controller) HandOver(ctx context.Context, from uint64) {
 	if c.Node.Leader() != from {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeouts.Scale(handOverTimeout, c.Config.Raft.ElectionTimeout))
+	ctx, cancel := context.WithTimeout(ctx, base.ScaleTimeout(handOverTimeout, c.Config.Raft.ElectionTimeout))
 	defer cancel()
 	target := c.successor(ctx, from)
 	if target == 0 {

@@ -9,7 +9,6 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/cluster/topology"
 	"quoin.dev/server/internal/data/store"
 	"quoin.dev/storage/state/membership"
 )
@@ -44,7 +43,7 @@ func TestSuccessor(t *testing.T) {
 		c := Controller{
 			ID: 1, Config: config.Default(), Node: lagging{lags: test.lags},
 			Append: func(context.Context) error { test.lags[test.unnoticed]++; return nil },
-			Topology: topology.View{
+			Topology: Topology{
 				ID: 1, Cluster: func() *membership.Cluster { return cluster },
 				ActiveSince: func(id uint64) time.Time { return time.Unix(int64(id), 0) },
 				Stalled:     func(id uint64) bool { return slices.Contains(test.stalled, id) },

@@ -20,5 +20,5 @@
 // of its owner (a peer, or the transport), and Stop waits for all of them.
 //
 // The raft side is the interface Raft, the network is the interface Dialer, and time is the
-// package time, so whole clusters can run in a testing/synctest bubble with package memnet below.
+// package time, so whole clusters can run in a testing/synctest bubble with package nettest below.
 package peer

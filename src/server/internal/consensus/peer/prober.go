@@ -10,7 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"quoin.dev/server/internal/base/timeouts"
+	"quoin.dev/server/internal/base"
 )
 
 const (
@@ -84,7 +84,7 @@ func (b *prober) probe() {
 
 // sendProbe sends one probe and waits for the response.
 func (b *prober) sendProbe(ctx context.Context) (probeReply, error) {
-	ctx, cancel := timeouts.AfterLookup(ctx, max(b.interval, b.p.t.cfg.DialTimeout))
+	ctx, cancel := base.AfterLookup(ctx, max(b.interval, b.p.t.cfg.DialTimeout))
 	defer cancel()
 	base := b.p.urls.current()
 	req := b.p.t.client.request(ctx, http.MethodGet, base, pathProbing, nil)

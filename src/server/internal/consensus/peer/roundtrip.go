@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"quoin.dev/server/internal/base/timeouts"
-	"quoin.dev/server/internal/limits/rawconn"
+	"quoin.dev/server/internal/base"
+	"quoin.dev/server/internal/limits/connlimit"
 )
 
 // maxIdleConns bounds the idle connections per member. Dozens of lease renewals may be forwarded to the leader at once.
@@ -34,13 +34,13 @@ func NewRoundTripper(c Config) *RoundTripper {
 func newRoundTripper(c Config, readTimeout time.Duration) *RoundTripper {
 	over := func(network string) *http.Transport {
 		dial := func(ctx context.Context, _, address string) (net.Conn, error) {
-			ctx, cancel := timeouts.AfterLookup(ctx, c.DialTimeout)
+			ctx, cancel := base.AfterLookup(ctx, c.DialTimeout)
 			defer cancel()
 			conn, err := c.Dialer.DialContext(ctx, network, address)
 			if err != nil {
 				return nil, &dialError{err}
 			}
-			return &deadlineConn{Conn: rawconn.Wrap(conn), read: readTimeout, write: c.WriteTimeout}, nil
+			return &deadlineConn{Conn: connlimit.WrapRaw(conn), read: readTimeout, write: c.WriteTimeout}, nil
 		}
 		return &http.Transport{
 			DialContext: dial,

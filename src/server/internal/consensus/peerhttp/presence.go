@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"quoin.dev/server/internal/base/timeouts"
+	"quoin.dev/server/internal/base"
 )
 
 // Presence is what a request reveals about the process at a URL. A larger value is more reason to assume that there is one.
@@ -41,7 +41,7 @@ func (c Client) Presence(ctx context.Context, urls []string, timeout time.Durati
 	var probing sync.WaitGroup
 	for i, url := range urls {
 		probing.Go(func() {
-			ctx, cancel := timeouts.AfterLookup(ctx, timeout)
+			ctx, cancel := base.AfterLookup(ctx, timeout)
 			defer cancel()
 			found[i] = presenceOf(c.JSON(ctx, Request{URL: url, Path: "/version"}, new(any)))
 		})

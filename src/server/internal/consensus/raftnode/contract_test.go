@@ -163,7 +163,7 @@ func TestRaftRejectsAnAppendAfterTheSync(t *testing.T) {
 	r.w.Expect(out.afterSync[0].GetReject()).To(BeTrue())
 }
 
-// A feed sends entries while raft probes, and package catchup while raft waits for a snapshot.
+// A feed sends entries while raft probes, and package snapshotter while raft waits for a snapshot.
 func TestRaftAcceptsAcknowledgementsOfEntriesThatItDidNotSend(t *testing.T) {
 	for _, state := range []tracker.StateType{tracker.StateProbe, tracker.StateSnapshot} {
 		r := newBareLeader(t)

@@ -12,7 +12,7 @@
 // attached to its append, and the appender sends it after the fsync.
 //
 // One response is the exception: raft learns at once that it can read the entries from Storage. It then hands out those that a
-// quorum has committed, whether or not this node has synced them. internal/disk/README.md has the invariants that make this safe.
+// quorum has committed, whether or not this node has synced them. internal/data/README.md has the invariants that make this safe.
 package raftnode
 
 import (
@@ -30,7 +30,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
-	"quoin.dev/pkg/stall"
+	"quoin.dev/pkg/meter"
 )
 
 // Limits of one node, and defaults of Limits.
@@ -135,9 +135,9 @@ type Node struct {
 	lastWriteBytes       atomic.Int64      // at most a step; see AwaitPace
 	soleVoter            atomic.Bool       // see CommitAlone
 	lastState            *raftpb.HardState // appender only
-	writing              stall.Watch       // times each batch of the appender, up to the end of its fsync
+	writing              meter.StallWatch  // times each batch of the appender, up to the end of its fsync
 	warnedSlow           time.Time         // appender only: the last warning of logSlowWrite
-	awaitingDisk         stall.Watch       // times the applier's waits for the WAL
+	awaitingDisk         meter.StallWatch  // times the applier's waits for the WAL
 	unfit                atomic.Bool       // this member should not lead
 	logLost              bool              // core only: acknowledged entries are missing from the log
 

@@ -16,7 +16,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"quoin.dev/server/errs"
-	"quoin.dev/server/internal/base/applied"
+	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/stats"
 )
 
@@ -33,7 +33,7 @@ type Node interface {
 type Deps struct {
 	Node    Node
 	NextID  func() uint64
-	Applied *applied.Index
+	Applied *base.AppliedIndex
 	Meter   *stats.Meter
 	// LeaderChanged receives a value when the leader or the term has changed.
 	LeaderChanged <-chan struct{}

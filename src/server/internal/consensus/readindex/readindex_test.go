@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"quoin.dev/server/errs"
-	"quoin.dev/server/internal/base/applied"
+	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/stats"
 )
 
@@ -31,7 +31,7 @@ func newAsked(t *testing.T, timeout time.Duration) *asked {
 	a.changed = make(chan struct{}, 1)
 	id := uint64(0)
 	a.Barrier = New(Deps{
-		Node: a, NextID: func() uint64 { id++; return id }, Applied: new(applied.Index), Meter: stats.New(), LeaderChanged: a.changed,
+		Node: a, NextID: func() uint64 { id++; return id }, Applied: new(base.AppliedIndex), Meter: stats.New(), LeaderChanged: a.changed,
 	})
 	a.Applied.Advance(10)
 	go func() {

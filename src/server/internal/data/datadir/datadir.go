@@ -50,7 +50,7 @@ type Deps struct {
 	ReleaseFiles func()
 	// Store is opened by Open. The caller closes it, also after an error.
 	Store *store.Store
-	// FindIdentity is called for a member without a log; see join.Finder.
+	// FindIdentity is called for a member without a log; see bootstrap.Finder.
 	FindIdentity func(ownID uint64) (membership.Identity, []raft.Peer, error)
 	// CheckCluster may reject an existing directory that does not belong to the running cluster.
 	CheckCluster func(id, clusterID uint64) error

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"quoin.dev/pkg/volumeroot"
-
 	"quoin.dev/server/config"
 	"quoin.dev/storage/layout"
 )
@@ -76,7 +74,7 @@ func otherMounts(own string) []string {
 // userDirectories returns the subdirectories, without those of the file system such as lost+found.
 func userDirectories(dir string) (paths []string) {
 	entries, _ := readSome(dir)
-	for _, name := range volumeroot.Foreign(slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !mayBeDirectory(e) })) {
+	for _, name := range layout.ForeignEntries(slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !mayBeDirectory(e) })) {
 		paths = append(paths, filepath.Join(dir, name))
 	}
 	slices.Sort(paths)

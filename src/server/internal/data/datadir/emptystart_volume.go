@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"quoin.dev/pkg/volumeroot"
+	"quoin.dev/storage/layout"
 )
 
 // checkUnusedVolume returns an error if a new volume was mounted for etcd, while the data directory is in the container's own file
@@ -27,7 +27,7 @@ func checkUnusedVolume(own string, mounts []string) error {
 // isEmptyVolume reports whether dir holds at most empty directories, besides those of the file system.
 func isEmptyVolume(dir string) bool {
 	entries, err := readSome(dir)
-	return err == nil && !slices.ContainsFunc(volumeroot.Foreign(entries), func(name string) bool {
+	return err == nil && !slices.ContainsFunc(layout.ForeignEntries(entries), func(name string) bool {
 		below, err := readSome(filepath.Join(dir, name))
 		return err != nil || len(below) > 0
 	})

@@ -11,10 +11,9 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/storage/roster"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/state/legacy"
-	"quoin.dev/storage/v2request"
+	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
 )
 
@@ -99,7 +98,7 @@ func (s *survey) versionIsOld() bool {
 			continue
 		}
 		var r pb.InternalRaftRequest
-		if old, err := v2request.Parse(e.GetData()); err == nil {
+		if old, err := legacy.ParseV2(e.GetData()); err == nil {
 			hasV2 = true
 			if translated, _ := old.Translate(); translated.GetClusterVersionSet() != nil {
 				version = old.Value
@@ -114,7 +113,7 @@ func (s *survey) versionIsOld() bool {
 // firstVersion returns the first decided cluster version in a snapshot, which may be nil, and the entries after it. Without one, the
 // result is undecided.
 func firstVersion(from *raftpb.Snapshot, entries []*raftpb.Entry) string {
-	image, _ := roster.DecodeImage(from.GetData())
+	image, _ := membership.DecodeImage(from.GetData())
 	version := image.Version
 	for _, e := range entries {
 		if !legacy.Undecided(version) {
@@ -124,7 +123,7 @@ func firstVersion(from *raftpb.Snapshot, entries []*raftpb.Entry) string {
 			continue
 		}
 		r := new(pb.InternalRaftRequest)
-		if old, err := v2request.Parse(e.GetData()); err == nil {
+		if old, err := legacy.ParseV2(e.GetData()); err == nil {
 			r, _ = old.Translate()
 		} else if r.UnmarshalVT(e.GetData()) != nil {
 			continue

@@ -11,7 +11,6 @@ import (
 	"quoin.dev/pkg/clusterurl"
 
 	"quoin.dev/server/config"
-	"quoin.dev/storage/roster"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/state/membership"
 )
@@ -30,7 +29,7 @@ func (s *survey) listedMembers() []membership.Member {
 		if err != nil {
 			continue
 		}
-		if image, err := roster.DecodeImage(snapshot.GetData()); err == nil && len(image.Members) > 0 {
+		if image, err := membership.DecodeImage(snapshot.GetData()); err == nil && len(image.Members) > 0 {
 			return image.Members
 		}
 	}

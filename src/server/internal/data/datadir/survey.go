@@ -13,7 +13,6 @@ import (
 
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
-	"quoin.dev/pkg/volumeroot"
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/data/lineage"
@@ -116,7 +115,7 @@ func hasLog(dir string, fsys vfs.FS) (bool, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, fmt.Errorf("member: read the WAL directory: %w", err)
 	}
-	return slices.ContainsFunc(volumeroot.Foreign(entries), func(name string) bool { return filepath.Ext(name) == ".wal" }), nil
+	return slices.ContainsFunc(layout.ForeignEntries(entries), func(name string) bool { return filepath.Ext(name) == ".wal" }), nil
 }
 
 // checkUnused rejects a database that has lost its log.

@@ -6,13 +6,13 @@ import (
 	"path/filepath"
 
 	"quoin.dev/server/internal/data/lineage"
-	"quoin.dev/server/internal/disk/mountpoint"
+	"quoin.dev/server/internal/data/volume"
 	"quoin.dev/storage/backend"
 )
 
 // Volumes returns the mount points of the file systems that hold the database and the WAL.
 func (d *Dir) Volumes() lineage.Volumes {
-	return lineage.Volumes{Data: mountpoint.Of(d.databaseDir()), WAL: mountpoint.Of(d.Config.WALPath())}
+	return lineage.Volumes{Data: volume.MountPoint(d.databaseDir()), WAL: volume.MountPoint(d.Config.WALPath())}
 }
 
 // databaseDir returns the directory that really holds the database, which may be a link.

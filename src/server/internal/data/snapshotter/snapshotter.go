@@ -1,4 +1,4 @@
-// Package snapshotter takes snapshots: on disk to truncate the log, for followers that are far behind, and for clients.
+// Package snapshotter takes snapshots: on disk to truncate the log, for clients, and for followers that the WAL cannot catch up.
 package snapshotter
 
 import (

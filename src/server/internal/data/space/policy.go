@@ -71,7 +71,7 @@ func (s situation) fileIsAtQuota() bool { return s.quotaBytes > 0 && s.fileBytes
 
 func (s situation) canDefrag() bool { return s.defragments && !s.defragFails }
 
-// fits mirrors the check of package quota.
+// fits mirrors the check of Quota.
 func (s situation) fits(bytes int64) bool {
 	return s.quotaBytes == 0 || s.usedBytes+bytes < s.quotaBytes && s.fileBytes+bytes < s.fileLimitBytes
 }

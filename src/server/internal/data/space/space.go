@@ -1,8 +1,9 @@
-// Package space keeps a member's database below its quota: it compacts in quota mode, defragments, and clears the NOSPACE alarm.
+// Package space keeps a member's database below its quota: it enforces the quota, compacts, defragments, and raises and clears the
+// NOSPACE alarm.
 //
 // policy.go decides, from sizes and time alone. Three loops carry that out, so that none waits for the slow work of another:
 //
-//	relieve.go  compacts, and tells the writes that wait in package quota whether space is coming
+//	relieve.go  compacts, and tells the writes that wait in Quota whether space is coming
 //	defrag.go   defragments, in turn with the other members (turn.go)
 //	disarm.go   clears the alarm once all members have capacity
 //
@@ -25,7 +26,6 @@ import (
 	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/server/internal/data/store"
-	"quoin.dev/server/internal/disk/quota"
 	"quoin.dev/storage/mvcc"
 )
 
@@ -55,7 +55,7 @@ type Deps struct {
 	Logger  *zap.Logger
 	Stopper *base.Stopper
 	Store   Store
-	Quota   *quota.Quota
+	Quota   *Quota
 	// Leads reports whether this member is the leader.
 	Leads func() bool
 	// Serving reports whether this member has a leader and is known to hold its cluster's data. It proposes nothing otherwise.

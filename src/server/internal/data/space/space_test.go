@@ -19,7 +19,6 @@ import (
 	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/server/internal/data/store"
-	"quoin.dev/server/internal/disk/quota"
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/state/apply"
 )
@@ -51,8 +50,8 @@ func newCluster(t *testing.T, size int, prepare func(*member)) *cluster {
 	t.Cleanup(func() { stop.Stop(); stop.Wait() })
 	for i := range size {
 		id, m := uint64(i+1), &member{c: c, file: mib, used: mib}
-		q := quota.New(quota.Options{
-			LimitBytes: testQuota, Stopper: stop, Database: func() quota.Database { return m }, Alarmed: func() bool { return len(c.raised()) > 0 },
+		q := NewQuota(QuotaOptions{
+			LimitBytes: testQuota, Stopper: stop, Database: func() Database { return m }, Alarmed: func() bool { return len(c.raised()) > 0 },
 		})
 		m.Manager = New(Deps{
 			ID: id, Logger: zap.NewNop(), Stopper: stop, Store: fakeStore{m}, Quota: q, Ask: c.ask, Disarm: c.disarm,

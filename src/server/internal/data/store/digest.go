@@ -11,7 +11,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/errs"
-	"quoin.dev/server/internal/base/setsum"
+	"quoin.dev/storage/schema"
 	"quoin.dev/storage/state/apply"
 	"quoin.dev/storage/state/auth"
 )
@@ -32,7 +32,7 @@ type digests struct {
 	auth      *auth.View
 	now       apply.Digest
 	// The parts of now.Advisory.
-	authRest, membersRest setsum.Sum
+	authRest, membersRest schema.SetSum
 
 	mu      sync.Mutex
 	history []digest // ascending; each is valid until the next
@@ -125,7 +125,7 @@ func (d *digests) record(index uint64) {
 // sumMembers binds only the IDs and peer URLs of the members that raft knows. Up to 3.5, etcd did not depend on the database's member
 // list, and left stale members (etcd#20967) and learner flags (etcd#19557) in it.
 func (d *digests) sumMembers() {
-	var members, rest setsum.Sum
+	var members, rest schema.SetSum
 	for _, m := range d.of.Members.Copy(Discard{}).Members() { // the copy omits members that are not applied yet
 		if !inConfig(d.confState, m.ID) {
 			continue
@@ -146,7 +146,7 @@ func (d *digests) sumMembers() {
 }
 
 func (d *digests) sumAlarms() {
-	var alarms setsum.Sum
+	var alarms schema.SetSum
 	for _, a := range d.of.Alarms.List(pb.AlarmType_NONE) {
 		alarms.Add(byte(a.Alarm), a.MemberID)
 	}

@@ -8,7 +8,6 @@ import (
 
 	"quoin.dev/api/version"
 	"quoin.dev/storage/backend"
-	"quoin.dev/storage/roster"
 	"quoin.dev/storage/schema"
 	"quoin.dev/storage/state/legacy"
 	"quoin.dev/storage/state/membership"
@@ -20,7 +19,7 @@ func MembersAt(from *raftpb.Snapshot) *membership.Cluster {
 	if from == nil {
 		return history
 	}
-	then, err := roster.DecodeImage(from.GetData())
+	then, err := membership.DecodeImage(from.GetData())
 	confState := from.GetMetadata().GetConfState()
 	then.Members = slices.DeleteFunc(then.Members, func(m membership.Member) bool { return !inConfig(confState, m.ID) })
 	if err != nil || len(then.Members) != len(confState.GetVoters())+len(confState.GetLearners()) {

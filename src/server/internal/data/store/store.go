@@ -15,10 +15,9 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/alarm"
 	"quoin.dev/server/config"
 	"quoin.dev/server/errs"
-	"quoin.dev/server/internal/base/applied"
+	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/stats"
 	"quoin.dev/server/internal/data/watch"
 	"quoin.dev/storage/backend"
@@ -36,7 +35,7 @@ type Deps struct {
 	Config  *config.Config
 	Logger  *zap.Logger
 	Meter   *stats.Meter
-	Applied *applied.Index
+	Applied *base.AppliedIndex
 	Clock   *lease.Clock
 	Auth    *auth.Store
 	Watches *watch.Hub
@@ -164,7 +163,7 @@ func (s *Store) load(b *backend.Backend, loaded *mvcc.Loaded) (*apply.State, err
 		// The next batch persists the correction.
 		schema.PutStorageVersion(b, v)
 	}
-	alarms, err := alarm.Load(view, b)
+	alarms, err := apply.LoadAlarms(view, b)
 	if err != nil {
 		return nil, err
 	}

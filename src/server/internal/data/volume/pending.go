@@ -4,8 +4,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"quoin.dev/server/internal/disk/mountpoint"
 )
 
 // pendingTimeout is how long released space counts although it does not show. Another process may have the file open.
@@ -36,7 +34,7 @@ func (p *pending) observe(dir string, freeBytes int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i := range p.releases {
-		if r := &p.releases[i]; mountpoint.Same(r.dir, dir) {
+		if r := &p.releases[i]; Same(r.dir, dir) {
 			r.bytes -= max(freeBytes-r.freeBytes, 0)
 			r.freeBytes = freeBytes
 		}
@@ -49,7 +47,7 @@ func (p *pending) bytes(dir string) (sum int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, r := range p.releases {
-		if mountpoint.Same(r.dir, dir) {
+		if Same(r.dir, dir) {
 			sum += r.bytes
 		}
 	}

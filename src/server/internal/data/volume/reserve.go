@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"go.uber.org/zap"
-
-	"quoin.dev/server/internal/disk/mountpoint"
 )
 
 const (
@@ -111,7 +109,7 @@ func (k *Keeper) release(f File) (bytes int64) {
 // filesOn returns the files on the volume of dir, and their size.
 func (k *Keeper) filesOn(dir string) (files []File, bytes int64) {
 	for _, f := range k.Files() {
-		if !time.Now().Before(k.retryAt[f.What+f.Path]) && mountpoint.Same(f.Path, dir) {
+		if !time.Now().Before(k.retryAt[f.What+f.Path]) && Same(f.Path, dir) {
 			files, bytes = append(files, f), bytes+f.Bytes
 		}
 	}

@@ -18,7 +18,6 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/server/internal/limits/memlimit"
-	"quoin.dev/server/internal/limits/rawconn"
 )
 
 // logInterval is the minimum time between two warnings.
@@ -111,7 +110,7 @@ func (l listener) Accept() (net.Conn, error) {
 
 // admit counts a new connection, or closes it and returns nil.
 func (l *Limiter) admit(raw net.Conn) *conn {
-	c := &conn{Conn: rawconn.Wrap(raw), limiter: l}
+	c := &conn{Conn: WrapRaw(raw), limiter: l}
 	c.touch(0)
 	var name string
 	c.remote, name = identify(raw.RemoteAddr())

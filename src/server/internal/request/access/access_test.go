@@ -15,7 +15,6 @@ import (
 	"quoin.dev/api/authpb"
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/alarm"
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/data/store"
 	"quoin.dev/server/internal/request/proposal"
@@ -51,7 +50,7 @@ func newMember(t *testing.T) *fakeMember {
 	m := &fakeMember{secret: "secret", before: func(string) error { return nil }}
 	users := auth.New(m)
 	w.Expect(users.Load(db, db)).To(Succeed())
-	alarms, err := alarm.Load(db, db)
+	alarms, err := apply.LoadAlarms(db, db)
 	w.Expect(err).NotTo(HaveOccurred())
 	m.state = apply.State{
 		Auth: users, Alarms: alarms, Leases: lease.New(db, lease.Options{}), Members: membership.New(db, membership.Options{}),

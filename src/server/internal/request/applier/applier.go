@@ -15,20 +15,19 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/damage"
-	"quoin.dev/pkg/stall"
+	"quoin.dev/pkg/meter"
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/stats"
+	"quoin.dev/server/internal/data/space"
 	"quoin.dev/server/internal/data/store"
-	"quoin.dev/server/internal/disk/quota"
 	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/state/apply"
 	"quoin.dev/storage/state/legacy"
 	"quoin.dev/storage/state/membership"
-	"quoin.dev/storage/v2request"
 )
 
 // commitEvery bounds the entries of one batch. Requests are completed when their batch is committed.
@@ -73,7 +72,7 @@ type Deps struct {
 	Store     *store.Store
 	Snaps     *snap.Dir
 	WAL       interface{ Release(index uint64) error }
-	Quota     *quota.Quota
+	Quota     *space.Quota
 	Proposer  Proposer
 	Snapshots Snapshots
 	Links     Links
@@ -94,7 +93,7 @@ type Deps struct {
 type Applier struct {
 	Deps
 	// Applying times the current batch, and Committing the waits for the backend.
-	Applying, Committing stall.Watch
+	Applying, Committing meter.StallWatch
 	installing           atomic.Bool
 
 	// The fields below belong to raftnode's apply goroutine.
@@ -289,7 +288,7 @@ func (a *Applier) requestOf(e *raftpb.Entry) *pb.InternalRaftRequest {
 	if undecodable == nil && stats.KindOf(r) != stats.KindUnknown {
 		return r
 	}
-	old, err := v2request.Parse(e.GetData())
+	old, err := legacy.ParseV2(e.GetData())
 	switch {
 	case err != nil && undecodable == nil:
 		return r
@@ -298,7 +297,7 @@ func (a *Applier) requestOf(e *raftpb.Entry) *pb.InternalRaftRequest {
 			"the raft log is damaged; "+backend.RestoreAdvice, e.GetIndex(), undecodable))
 	}
 	r, err = old.Translate()
-	if _, changesKey := errors.AsType[*v2request.KeysError](err); changesKey {
+	if _, changesKey := errors.AsType[*legacy.V2KeysError](err); changesKey {
 		a.V2.Request(old)
 		return nil
 	}

@@ -18,8 +18,8 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/meter"
 
+	"quoin.dev/server/internal/data/space"
 	"quoin.dev/server/internal/data/store"
-	"quoin.dev/server/internal/disk/quota"
 	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/state/apply"
@@ -268,11 +268,11 @@ func TestEntryThatThePeersRejectIsFlushedAtOnce(t *testing.T) {
 
 func TestOnlyASuccessfulWriteDemandsSpace(t *testing.T) {
 	w, l := NewWithT(t), newLoop(t)
-	l.Quota = quota.New(quota.Options{LimitBytes: 1})
+	l.Quota = space.NewQuota(space.QuotaOptions{LimitBytes: 1})
 	l.add(failingPut())
 	w.Expect(l.Quota.TakeDemand()).To(BeZero())
 	l.add(put(nil))
-	w.Expect(l.Quota.TakeDemand()).To(Equal(quota.Demand{Bytes: 1}))
+	w.Expect(l.Quota.TakeDemand()).To(Equal(space.Demand{Bytes: 1}))
 }
 
 // A backend that has stopped grants no room. An empty batch would make the loop spin.

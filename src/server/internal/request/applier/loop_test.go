@@ -23,9 +23,9 @@ import (
 	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/base/stats"
 	"quoin.dev/server/internal/consensus/raftnode"
+	"quoin.dev/server/internal/data/space"
 	"quoin.dev/server/internal/data/store"
 	"quoin.dev/server/internal/data/store/storetest"
-	"quoin.dev/server/internal/disk/quota"
 	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/state/apply"
@@ -76,7 +76,7 @@ func newLoop(t *testing.T, options ...func(*store.Store)) *loop {
 	d := stubs{l}
 	l.Applier = New(Deps{
 		ID: 1, Config: cfg, Logger: logger, Meter: stats.New(), Stopper: base.NewStopper(), Store: s, Snaps: snaps,
-		Quota: quota.New(quota.Options{}), Node: d, WAL: d, Proposer: d, Links: d, Snapshots: d, V2: legacy.V2Warner{Logger: logger},
+		Quota: space.NewQuota(space.QuotaOptions{}), Node: d, WAL: d, Proposer: d, Links: d, Snapshots: d, V2: legacy.V2Warner{Logger: logger},
 		SampledLogger: logger, PeersAllow: func(*apply.State, *pb.InternalRaftRequest) bool { return true },
 		Alarmed:   func(raised bool) { d.record("alarmed %t", raised) },
 		Installed: func() { d.record("installed, installing %t", l.Installing()) },

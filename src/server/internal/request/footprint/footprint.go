@@ -16,7 +16,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/internal/disk/quota"
+	"quoin.dev/server/internal/data/space"
 	"quoin.dev/server/internal/limits/memlimit"
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/state/apply"
@@ -80,7 +80,7 @@ func (g *Guard) Admit(ctx context.Context, r *pb.InternalRaftRequest) (err error
 	g.TryView(func(s *apply.State) {
 		mayGrow, c := g.measure(s)
 		// The index keeps the keys that the compacted revision has deleted, so only a write lets the next compaction free them.
-		unblocksCompaction := quota.IsCompactionClaim(r) || r.Put != nil && s.KV.CompactRevision() == s.KV.Revision()
+		unblocksCompaction := space.IsCompactionClaim(r) || r.Put != nil && s.KV.CompactRevision() == s.KV.Revision()
 		if addedBytes > 0 && !mayGrow && !unblocksCompaction {
 			err = errFull
 			return

@@ -12,7 +12,7 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/errs"
-	"quoin.dev/server/internal/base/applied"
+	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/consensus/raftnode"
 	"quoin.dev/server/internal/data/store"
 	"quoin.dev/server/internal/request/proposal"
@@ -42,7 +42,7 @@ func TestRevocationsAreBoundToTheirTerm(t *testing.T) {
 	k := &Keeper{Logger: zap.NewNop(), Clock: lease.NewClock(), Root: func() auth.Identity { return auth.Identity{} }}
 	k.Store = &fakeLeader{state: apply.State{Leases: lease.New(store.Discard{}, lease.Options{})}}
 	k.Proposer = proposal.New(proposal.Deps{
-		Config: config.Default(), Node: node, IDs: proposal.NewIDs(1, time.Now()), Applied: new(applied.Index),
+		Config: config.Default(), Node: node, IDs: proposal.NewIDs(1, time.Now()), Applied: new(base.AppliedIndex),
 		CheckQuota: func(*pb.InternalRaftRequest) error { return nil },
 	})
 	k.Clock.Start(func() []lease.Lease { return []lease.Lease{{ID: 1, TTL: 60}, {ID: 2, TTL: 7200}} }, time.Now().Add(-time.Hour), 0)

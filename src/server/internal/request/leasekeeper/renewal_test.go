@@ -20,7 +20,6 @@ import (
 	"quoin.dev/server/config"
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base"
-	"quoin.dev/server/internal/base/applied"
 	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/base/stats"
 	"quoin.dev/server/internal/consensus/leadership"
@@ -97,7 +96,7 @@ func startFakeLeader(t *testing.T, configure ...func(*fakeLeader)) *fakeLeader {
 	}
 	k.Config.Features = config.Features{config.FeatureLeaseCheckpoint: true}
 	k.Proposer = proposal.New(proposal.Deps{
-		Config: k.Config, Stopper: k.Stopper, Meter: stats.New(), Node: f, IDs: proposal.NewIDs(1, time.Now()), Applied: new(applied.Index),
+		Config: k.Config, Stopper: k.Stopper, Meter: stats.New(), Node: f, IDs: proposal.NewIDs(1, time.Now()), Applied: new(base.AppliedIndex),
 		Health:     k.Health,
 		CheckQuota: func(*pb.InternalRaftRequest) error { return nil }, TimeoutError: func(time.Time) error { return errs.ErrTimeout },
 	})

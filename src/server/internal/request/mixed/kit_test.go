@@ -13,7 +13,6 @@ import (
 	"quoin.dev/api/authpb"
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/alarm"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/state/apply"
@@ -62,7 +61,7 @@ func newState(t *testing.T) *apply.State {
 	s := &apply.State{Auth: auth.New(noTokens{}), Rows: b}
 	var errs [3]error
 	s.Leases, errs[0] = lease.Load(view, b, lease.Options{MinTTL: 2})
-	s.Alarms, errs[1] = alarm.Load(view, b)
+	s.Alarms, errs[1] = apply.LoadAlarms(view, b)
 	s.KV, errs[2] = mvcc.Open(b, mvcc.Options{Leases: s.Leases})
 	w.Expect(cmp.Or(errors.Join(errs[:]...), s.Auth.Load(view, b))).To(Succeed())
 	t.Cleanup(func() {

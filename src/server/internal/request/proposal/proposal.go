@@ -20,7 +20,6 @@ import (
 	"quoin.dev/server/config"
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base"
-	"quoin.dev/server/internal/base/applied"
 	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/base/stats"
 	"quoin.dev/server/internal/consensus/raftnode"
@@ -62,11 +61,11 @@ type Deps struct {
 	Meter   *stats.Meter
 	Node    Node
 	IDs     *IDs
-	Applied *applied.Index
+	Applied *base.AppliedIndex
 	Reads   readindex.Waiter
 	Health  *health.State
 	Dialect legacy.Dialect
-	// CheckQuota returns quota.ErrMustWait for a request that does not fit into the database. AwaitSpace waits until it fits.
+	// CheckQuota returns space.ErrMustWait for a request that does not fit into the database. AwaitSpace waits until it fits.
 	CheckQuota func(*pb.InternalRaftRequest) error
 	AwaitSpace func(context.Context, *pb.InternalRaftRequest) error
 	// AwaitDisk delays a write of so many bytes to the pace of this member's disk.

@@ -19,11 +19,10 @@ import (
 	"quoin.dev/server/config"
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base"
-	"quoin.dev/server/internal/base/applied"
 	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/base/stats"
 	"quoin.dev/server/internal/consensus/raftnode"
-	"quoin.dev/server/internal/disk/quota"
+	"quoin.dev/server/internal/data/space"
 	"quoin.dev/storage/state/auth"
 	"quoin.dev/storage/state/membership"
 )
@@ -57,7 +56,7 @@ func newProposer() (*Proposer, *recordingRaft) {
 	node := &recordingRaft{proposed: make(chan raftnode.Proposal, 8), takenBack: make(chan raftnode.Proposal, 8)}
 	return New(Deps{
 		Config: config.Default(), Stopper: base.NewStopper(), Meter: stats.New(), Node: node, IDs: NewIDs(1, time.Now()),
-		Applied: new(applied.Index), Health: health.New(zap.NewNop()), Logger: zap.NewNop(), Reads: node,
+		Applied: new(base.AppliedIndex), Health: health.New(zap.NewNop()), Logger: zap.NewNop(), Reads: node,
 		CheckQuota:   func(*pb.InternalRaftRequest) error { return nil },
 		AwaitDisk:    func(context.Context, int64) error { return nil },
 		TimeoutError: func(time.Time) error { return errs.ErrTimeout },
@@ -126,7 +125,7 @@ func TestUnsentRequestsAreTakenBack(t *testing.T) {
 func TestRejectedRequestLeavesNothingBehind(t *testing.T) {
 	failure := errors.New("failure")
 	mustWait := func(p *Proposer, wait func(context.Context) error) {
-		p.CheckQuota = func(*pb.InternalRaftRequest) error { return quota.ErrMustWait }
+		p.CheckQuota = func(*pb.InternalRaftRequest) error { return space.ErrMustWait }
 		p.AwaitSpace = func(ctx context.Context, _ *pb.InternalRaftRequest) error { return wait(ctx) }
 	}
 	for name, c := range map[string]struct {
@@ -143,7 +142,7 @@ func TestRejectedRequestLeavesNothingBehind(t *testing.T) {
 			p.AwaitDisk = func(context.Context, int64) error { return failure }
 		}, errs.ErrTimeout, ""},
 		"too many wait for space": {func(p *Proposer, _ *recordingRaft) {
-			mustWait(p, func(context.Context) error { return quota.ErrTooManyWaiting })
+			mustWait(p, func(context.Context) error { return space.ErrTooManyWaiting })
 		}, ErrTooManyRequests, "in_flight"},
 		"space does not come": {func(p *Proposer, _ *recordingRaft) {
 			mustWait(p, func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })

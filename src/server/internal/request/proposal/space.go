@@ -9,7 +9,7 @@ import (
 
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/consensus/raftnode"
-	"quoin.dev/server/internal/disk/quota"
+	"quoin.dev/server/internal/data/space"
 	"quoin.dev/storage/state/apply"
 )
 
@@ -29,7 +29,7 @@ const (
 
 // lacksSpace reports whether a request that failed with err may succeed in retryForSpace. It has had no effect in that case.
 func lacksSpace(r *pb.InternalRaftRequest, err error) bool {
-	return errors.Is(err, quota.ErrMustWait) || errors.Is(err, apply.ErrNoSpace) && quota.IsCompactionClaim(r)
+	return errors.Is(err, space.ErrMustWait) || errors.Is(err, apply.ErrNoSpace) && space.IsCompactionClaim(r)
 }
 
 // retryForSpace calls attempt for as long as r lacks space, within one request timeout. err is how the first attempt has failed.
@@ -42,7 +42,7 @@ func (p *Proposer) retryForSpace(
 	var result apply.Result
 	for retry := true; retry; {
 		var frame *raftnode.Frame
-		if errors.Is(err, quota.ErrMustWait) {
+		if errors.Is(err, space.ErrMustWait) {
 			err = p.awaitSpace(ctx, r)
 		} else {
 			frame, err = p.frameClaim(ctx)
@@ -65,7 +65,7 @@ func (p *Proposer) awaitSpace(ctx context.Context, r *pb.InternalRaftRequest) er
 		return ErrRequestTooLarge // it must not cost any history, or raise the alarm
 	}
 	err := p.AwaitSpace(ctx, r)
-	if errors.Is(err, quota.ErrTooManyWaiting) {
+	if errors.Is(err, space.ErrTooManyWaiting) {
 		return errInFlight
 	}
 	return err

@@ -13,8 +13,8 @@ import (
 
 	"go.etcd.io/raft/v3"
 
+	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/health"
-	"quoin.dev/server/internal/base/timeouts"
 	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/server/internal/data/lineage"
 	"quoin.dev/storage/state/membership"
@@ -289,7 +289,7 @@ func (f *Fence) post(ctx context.Context, url string, full []byte, last *bases) 
 
 // exchange sends a report to one URL of a peer, and judges by the response.
 func (f *Fence) exchange(ctx context.Context, id uint64, url string, last *bases) error {
-	ctx, cancel := timeouts.AfterLookup(ctx, f.options.RequestTimeout)
+	ctx, cancel := base.AfterLookup(ctx, f.options.RequestTimeout)
 	defer cancel()
 	body, err := f.reportFor(ctx, id)
 	if err != nil {

@@ -29,7 +29,6 @@ import (
 
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base"
-	"quoin.dev/server/internal/base/applied"
 	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/server/internal/consensus/readindex"
@@ -58,7 +57,7 @@ type Deps struct {
 	Stopper *base.Stopper
 	Health  *health.State
 	Peers   peerhttp.Client
-	Applied *applied.Index
+	Applied *base.AppliedIndex
 	Reads   readindex.Waiter
 	// Members returns the current members. IsPeer reports whether a member, listed or not, may talk to this one.
 	Members func() []membership.Member

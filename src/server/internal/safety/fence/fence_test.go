@@ -24,7 +24,6 @@ import (
 
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base"
-	"quoin.dev/server/internal/base/applied"
 	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/server/internal/consensus/raftnode"
@@ -97,7 +96,7 @@ func start(t *testing.T, id uint64, disk *vfs.Mem, terms ...uint64) *member {
 	m.Fence, err = Open(Options{AutoRejoin: true, RequestTimeout: time.Minute}, data)
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
 	m.Deps = Deps{
-		Logger: zap.New(core), Stopper: base.NewStopper(), Applied: new(applied.Index), Node: m,
+		Logger: zap.New(core), Stopper: base.NewStopper(), Applied: new(base.AppliedIndex), Node: m,
 		Members: func() []membership.Member { return five }, IsPeer: func(uint64) bool { return true },
 		Backlogged: func() bool { return false }, Health: health.New(zap.NewNop()), OnFatal: func(err error) { t.Error(err) },
 	}

@@ -14,7 +14,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 	"go.uber.org/zap"
 
-	"quoin.dev/server/internal/base/applied"
+	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/consensus/raftnode"
 	"quoin.dev/server/internal/data/lineage"
@@ -123,7 +123,7 @@ var (
 func (n *node) attach(f *Fence) {
 	n.f, f.settled, f.position = f, true, func() uint64 { return n.position }
 	f.Deps = Deps{
-		Logger: noLog, Health: healthy, Applied: new(applied.Index), Node: n, Backlogged: func() bool { return false },
+		Logger: noLog, Health: healthy, Applied: new(base.AppliedIndex), Node: n, Backlogged: func() bool { return false },
 		Members: func() []membership.Member { return n.members }, IsPeer: func(uint64) bool { return true },
 	}
 }

@@ -1,8 +1,4 @@
-// Package miswired warns when a member is not reachable at the addresses that its cluster and its clients know.
-//
-// --initial-advertise-peer-urls only matters when a member is added; later only `member update` changes its peer URLs. A member that
-// restarts at another address seems to work, because it can still dial its peers. They cannot dial it, so the next membership change
-// or crash may cost the quorum. Client URLs are published at every start.
+// Package miswired warns of mistakes in the wiring of a cluster: wrong addresses, and peers that belong to another cluster.
 package miswired
 
 import (
@@ -20,10 +16,16 @@ import (
 
 	"quoin.dev/pkg/clusterurl"
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/base/timeouts"
+	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/cluster/bootstrap"
 	"quoin.dev/storage/state/membership"
 )
+
+// This file warns when a member is not reachable at the addresses that its cluster and its clients know.
+//
+// --initial-advertise-peer-urls only matters when a member is added; later only `member update` changes its peer URLs. A member that
+// restarts at another address seems to work, because it can still dial its peers. They cannot dial it, so the next membership change
+// or crash may cost the quorum. Client URLs are published at every start.
 
 const (
 	// startupGrace is how long an address may refuse connections after the start. The client port opens late.
@@ -227,7 +229,7 @@ func dial(ctx context.Context, raw string) error {
 	if err != nil || strings.HasPrefix(u.Scheme, "unix") || u.Port() == "" {
 		return nil
 	}
-	ctx, cancel := timeouts.AfterLookup(ctx, dialTimeout)
+	ctx, cancel := base.AfterLookup(ctx, dialTimeout)
 	defer cancel()
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", u.Host)
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package repair replaces a member's damaged files before raft runs, serves the peers that do so, and tracks damage and repairs.
+// Package repair finds damage in a member's files, replaces them before raft runs, and serves the peers that do so.
 //
 // Package datadir tells damage from mistakes and changes the files. This package decides when it is safe to.
 //

@@ -28,7 +28,6 @@ import (
 	"quoin.dev/server/internal/data/lineage"
 	"quoin.dev/server/internal/data/store/storetest"
 	"quoin.dev/storage/layout"
-	"quoin.dev/storage/roster"
 	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
 )
@@ -107,7 +106,7 @@ func (m *member) fill(d *datadir.Dir, withSnapshot bool) {
 	if withSnapshot {
 		voters := &raftpb.ConfState{Voters: membership.IDs(founders)}
 		position := &raftpb.SnapshotMetadata{Index: new(uint64(walStart)), Term: new(uint64(lastTerm)), ConfState: voters}
-		m.Expect(d.Snaps.Save(&raftpb.Snapshot{Metadata: position, Data: roster.EncodeImage(founders, nil, "")})).To(Succeed())
+		m.Expect(d.Snaps.Save(&raftpb.Snapshot{Metadata: position, Data: membership.EncodeImage(founders, nil, "")})).To(Succeed())
 		m.Expect(d.WAL.AppendSnapshot(wal.Mark{Index: walStart, Term: lastTerm, ConfState: voters})).To(Succeed())
 	}
 	m.saveLineage(stateOf(damagedID, walStart))

@@ -17,7 +17,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
-	"quoin.dev/server/internal/base/applied"
+	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/server/internal/consensus/readindex"
 	"quoin.dev/server/internal/data/lineage"
@@ -38,7 +38,7 @@ type Server struct {
 	Running context.Context
 	// Timeout is the request timeout.
 	Timeout time.Duration
-	Applied *applied.Index
+	Applied *base.AppliedIndex
 	Reads   readindex.Waiter
 	Node    interface{ Status() raft.Status }
 	Fence   interface {

@@ -23,7 +23,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
-	"quoin.dev/server/internal/base/applied"
+	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/data/lineage"
 	"quoin.dev/storage/state/membership"
 )
@@ -63,7 +63,7 @@ func newHelper() *helper {
 		Index: new(uint64(lastIndex)), Term: new(uint64(lastTerm)), ConfState: &raftpb.ConfState{Voters: []uint64{helperID, damagedID}},
 	}
 	h.Server = &Server{
-		Logger: zap.NewNop(), Running: context.Background(), Timeout: time.Minute, Applied: new(applied.Index), Reads: h, Node: h, Fence: h,
+		Logger: zap.NewNop(), Running: context.Background(), Timeout: time.Minute, Applied: new(base.AppliedIndex), Reads: h, Node: h, Fence: h,
 		Members: func() []membership.Member { return []membership.Member{{ID: helperID}, {ID: damagedID}} },
 		IsPeer:  func(uint64) bool { return !h.removed },
 		Unfit:   func() error { return h.unfit },

@@ -23,7 +23,7 @@ type Deps struct {
 	Health  *health.State
 	// Store returns once a standing is on disk.
 	Store func(lineage.Standing)
-	// Compare is corrupt.Checker.Initial, and Pause the time between two that are not final.
+	// Compare is compare.Checker.Initial, and Pause the time between two that are not final.
 	Compare func(context.Context) error
 	Pause   time.Duration
 	// PeerContests reports whether a voter that takes part in comparisons may lack a write that etcd has acknowledged.
@@ -72,7 +72,7 @@ func (k *Keeper) Start(alarmed bool) {
 // Send handles an event, and returns once its effects are on disk.
 func (k *Keeper) Send(e Event) { k.send(e, nil) }
 
-// Undecided is corrupt.Host.Undecided. Silence is no evidence: it neither starts nor ends a dispute.
+// Undecided is compare.Host.Undecided. Silence is no evidence: it neither starts nor ends a dispute.
 func (k *Keeper) Undecided(reason error, disputed bool) {
 	if disputed {
 		k.send(Dispute, reason)

@@ -13,7 +13,7 @@ import (
 
 	"quoin.dev/server/audit"
 	"quoin.dev/server/internal/data/datadir"
-	"quoin.dev/server/internal/request/rootuser"
+	"quoin.dev/server/internal/request/access"
 	"quoin.dev/server/logging"
 	"quoin.dev/server/token"
 	"quoin.dev/storage/state/legacy"
@@ -181,7 +181,7 @@ func (r *report) logFile(flag, out string) {
 // tokens checks the keys of --auth-token.
 func (r *report) tokens() {
 	if path := r.cfg.Security.RootPasswordFile; path != "" {
-		if password, err := rootuser.Read(path); err != nil {
+		if password, err := access.ReadRootPassword(path); err != nil {
 			r.add(Problem, "root-password-file", "", "%v", err)
 		} else if input.IsPadded(password) {
 			r.add(Warning, "root-password-file", "remove them if that is not intended", "%s", input.PaddedCredential)

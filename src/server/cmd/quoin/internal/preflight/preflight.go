@@ -11,7 +11,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"quoin.dev/pkg/errwriter"
+	"quoin.dev/pkg/human"
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/limits/memlimit"
 )
@@ -106,7 +106,7 @@ func (r *report) memory(l memlimit.Limit) {
 
 // Report prints one line per finding and returns the exit code: 1 if there is a problem or the output cannot be written.
 func Report(w io.Writer, findings []Finding) int {
-	out := &errwriter.Writer{To: w}
+	out := &human.ErrWriter{To: w}
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	counts := map[Level]int{}
 	for _, f := range findings {

@@ -11,7 +11,7 @@ import (
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/base/applied"
+	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/stats"
 	"quoin.dev/server/internal/data/store"
 	"quoin.dev/server/internal/data/watch"
@@ -50,7 +50,7 @@ func New(t testing.TB, fsys vfs.FS, cfg *config.Config) *store.Store {
 	t.Cleanup(tokens.Close)
 	return store.New(store.Deps{
 		Config: cfg, FS: fsys, Logger: zap.NewNop(), Meter: stats.New(), OnFatal: func(err error) { t.Error(err) },
-		Applied: new(applied.Index), Clock: lease.NewClock(), Auth: auth.New(tokens), Watches: watch.New(zap.NewNop()),
+		Applied: new(base.AppliedIndex), Clock: lease.NewClock(), Auth: auth.New(tokens), Watches: watch.New(zap.NewNop()),
 		InDoubt: func() bool { return false },
 	})
 }
