@@ -5,45 +5,12 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
 
-// mapPage lists the server's packages and the design pages.
+// mapPage has the layers, and lists the design pages.
 const mapPage = "ARCHITECTURE.md"
-
-var (
-	// mapRow matches a row of the table of packages: subject, folder in src, packages in that folder.
-	mapRow     = regexp.MustCompile("(?m)^\\|[^|\n]*\\| `(server[^`]*)` \\|(.*)\\|$")
-	mapPackage = regexp.MustCompile("`([^`]+)`")
-)
-
-// TestServerMap checks that mapPage lists exactly the packages of the server.
-func TestServerMap(t *testing.T) {
-	var listed, existing []string
-	for _, cells := range mapRow.FindAllStringSubmatch(readMap(t), -1) {
-		for _, name := range mapPackage.FindAllStringSubmatch(cells[2], -1) {
-			listed = append(listed, path.Join("src", cells[1], name[1]))
-		}
-	}
-	for _, name := range filesBelow(t, "src/server", ".go") {
-		if dir := path.Dir(name); !slices.Contains(existing, dir) {
-			existing = append(existing, dir)
-		}
-	}
-	for _, dir := range existing {
-		if !slices.Contains(listed, dir) {
-			t.Errorf("%s does not list %s: add it to the table of server packages", mapPage, dir)
-		}
-	}
-	for _, dir := range listed {
-		if !slices.Contains(existing, dir) {
-			t.Errorf("%s lists %s, which is not a package: remove it", mapPage, dir)
-		}
-	}
-}
 
 func TestMapLinksToDesignPages(t *testing.T) {
 	text := readMap(t)

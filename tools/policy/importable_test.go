@@ -14,9 +14,14 @@ const importablePage = "docs/compatibility.md"
 
 // shared lists the packages that are public only because another module of this repository imports them.
 var shared = []string{
-	"quoin.dev/api/raftwire", "quoin.dev/api/walpb", "quoin.dev/api/snappb", "quoin.dev/api/leasepb", "quoin.dev/client/pages",
-	"quoin.dev/pkg/...", "quoin.dev/storage/...", "quoin.dev/server/...",
-	"quoin.dev/ctl/...", "quoin.dev/utl/...", "quoin.dev/proxy/...", "quoin.dev/backup/...",
+	"quoin.dev/api", "quoin.dev/api/raftwire", "quoin.dev/api/walpb", "quoin.dev/api/snappb", "quoin.dev/api/leasepb", "quoin.dev/client/pages",
+	"quoin.dev/pkg/...", "quoin.dev/storage/...",
+	// The proxies import these.
+	"quoin.dev/server/port/...", "quoin.dev/server/rpc/overload",
+	// The simulator, the benchmarks and the generators of the manual import these, or what they return.
+	"quoin.dev/server/member", "quoin.dev/server/rpc", "quoin.dev/server/metrics", "quoin.dev/server/errs", "quoin.dev/server/token",
+	"quoin.dev/server/nettest", "quoin.dev/ctl/command", "quoin.dev/ctl/printer", "quoin.dev/utl/command", "quoin.dev/utl/restore",
+	"quoin.dev/proxy/command", "quoin.dev/backup/command",
 }
 
 // TestImportable checks that no package becomes public by accident.

@@ -141,7 +141,7 @@ func (p programPackage) apiErrors() (messages []string) {
 var logMethods = []string{"Warn", "Error", "Fatal", "DPanic", "Panic"}
 
 // logHelpers are methods of single packages whose first argument becomes such a message.
-var logHelpers = map[string]string{"server/config": "warn", "server/bootstrap": "log"}
+var logHelpers = map[string]string{"server/config": "warn", "server/internal/cluster/bootstrap": "log"}
 
 // messageFields hold the message in types that are logged later: config.Warning, member.warning and zapcore.Entry.
 var messageFields = []string{"Message", "text"}

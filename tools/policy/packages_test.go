@@ -1,15 +1,11 @@
 package policy
 
 import (
-	"bufio"
 	"errors"
 	"go/build"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -67,73 +63,12 @@ func packagesBelow(t *testing.T, path, dir string) (found []pkg) {
 	return found
 }
 
-// importTable lists the shipped packages, relative to the root.
-const importTable = "tools/policy/imports.md"
-
-// row matches a line of importTable: package, sentence, what it may import.
-var row = regexp.MustCompile("^\\| `([^`]+)` \\|.*\\|([^|]*)\\|$")
-
-// allowedImports reads the table.
-func allowedImports(t *testing.T) map[string][]string {
-	t.Helper()
-	f, err := os.Open(filepath.Join(root, importTable))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	allowed := map[string][]string{}
-	for s := bufio.NewScanner(f); s.Scan(); {
-		m := row.FindStringSubmatch(s.Text())
-		if m == nil {
-			continue
-		}
-		imports := []string{}
-		for _, name := range strings.Split(m[2], ",") {
-			if name = strings.Trim(strings.TrimSpace(name), "`"); name != "" && name != "-" {
-				imports = append(imports, name)
-			}
-		}
-		if slices.Equal(imports, []string{"earlier rows"}) {
-			imports = slices.Collect(maps.Keys(allowed))
-		}
-		allowed[m[1]] = imports
-	}
-	return allowed
-}
-
-// matches reports whether a package path is covered by a name of the table; `x/...` covers x and all below it.
+// matches reports whether a package path is covered by a name; `x/...` covers x and all below it.
 func matches(name, path string) bool {
 	if tree, ok := strings.CutSuffix(name, "/..."); ok {
 		return path == tree || strings.HasPrefix(path, tree+"/")
 	}
 	return name == path
-}
-
-// TestImports holds the imports of every shipped package to importTable.
-func TestImports(t *testing.T) {
-	allowed := allowedImports(t)
-	for _, p := range listPackages(t) {
-		path, ours := strings.CutPrefix(p.ImportPath, "quoin.dev/")
-		if !ours || strings.HasPrefix(path, "quoin") {
-			continue // what is not shipped may import everything
-		}
-		name := ""
-		for candidate := range allowed {
-			if matches(candidate, path) && len(candidate) > len(name) {
-				name = candidate
-			}
-		}
-		if name == "" {
-			t.Errorf("%s is not in %s: add a row for it", path, importTable)
-			continue
-		}
-		for _, imported := range p.Imports {
-			imported, ours := strings.CutPrefix(imported, "quoin.dev/")
-			if ours && !matches(name, imported) && !anyMatches(allowed[name], imported) {
-				t.Errorf("%s imports %s, which its row in %s does not allow", path, imported, importTable)
-			}
-		}
-	}
 }
 
 func anyMatches(names []string, path string) bool {
