@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/pkg/sleep"
 )
 
 // The pace keeps clients, proxy and member together near a tenth of one core.

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/internal/build"
 	"quoin.dev/quoin/internal/launch"
-	"quoin.dev/quoin/internal/sleep"
 )
 
 const (

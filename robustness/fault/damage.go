@@ -13,7 +13,7 @@ import (
 
 	"quoin.dev/client"
 
-	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/robustness/cluster"
 	"quoin.dev/quoin/robustness/diskfault"
 	"quoin.dev/quoin/robustness/internal/filefault"

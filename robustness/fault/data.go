@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/robustness/check/waldir"
 	"quoin.dev/quoin/robustness/cluster"
 	"quoin.dev/quoin/robustness/history"

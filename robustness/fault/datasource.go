@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"quoin.dev/client"
-	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/robustness/cluster"
 )
 

@@ -16,9 +16,9 @@ import (
 	"sync"
 	"time"
 
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/internal/cgroup"
 	"quoin.dev/quoin/internal/loopdisk"
-	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/robustness/clockfault"
 	"quoin.dev/quoin/robustness/cluster"
 	"quoin.dev/quoin/robustness/diskfault"

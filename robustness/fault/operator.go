@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"quoin.dev/client"
-	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/robustness/cluster"
 )
 

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/pkg/sleep"
 )
 
 // compactInterval keeps the history of the loads that rewrite large values far below the default quota.

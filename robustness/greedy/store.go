@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/pkg/sleep"
 )
 
 // Prefix starts every key that this package writes.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/server/member"
 )
 
@@ -45,7 +46,7 @@ func transferAmong(members []*machine) {
 					return running.MoveLeader(ctx, target.ID)
 				}
 			}
-			return member.ErrNotLeader
+			return errs.ErrNotLeader
 		})
 		if err == nil {
 			break

@@ -9,7 +9,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/member"
+	"quoin.dev/server/errs"
 )
 
 // catchUpTime is about how long a member needs to reconnect and install a snapshot.
@@ -132,7 +132,7 @@ func (w *world) makeLeader(m *machine) bool {
 			}
 		}
 		if !m.leads() {
-			return member.ErrNotLeader
+			return errs.ErrNotLeader
 		}
 		return m.call(serves)
 	})

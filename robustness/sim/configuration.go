@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/server/member"
 	"quoin.dev/storage/state/apply"
 )
@@ -37,7 +38,7 @@ func (m *machine) compareConfiguration(running *member.Member) error {
 	case err != nil:
 		return err
 	case status.ID == 0:
-		return member.ErrStopped
+		return errs.ErrStopped
 	case status.HardState.GetCommit() != applied:
 		return errUnapplied
 	}

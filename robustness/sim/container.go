@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/server/member"
 )
 
@@ -45,7 +46,7 @@ func (c *container) runMember() (removed bool) {
 	c.member, c.pod.runningSince = running, time.Now()
 	serving, stopServing := context.WithCancel(context.Background())
 	go func() {
-		if err := running.CompareFirst(serving); err != nil && serving.Err() == nil && !errors.Is(err, member.ErrStopped) {
+		if err := running.CompareFirst(serving); err != nil && serving.Err() == nil && !errors.Is(err, errs.ErrStopped) {
 			c.fail(err)
 		}
 	}()

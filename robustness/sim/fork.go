@@ -3,7 +3,7 @@ package sim
 import (
 	"math/rand/v2"
 
-	"quoin.dev/server/member"
+	"quoin.dev/server/errs"
 )
 
 // playFork gives a majority the same volume state, and lets it serve before the others return. Nothing can prevent that second history, so
@@ -16,9 +16,9 @@ func (w *world) playFork() {
 	all := shuffled(d.voters)
 	majority, others := all[:len(all)/2+1], all[len(all)/2+1:]
 	shared := volumeState{kind: anyOf(wiped, rolledBack, rolledBack, restored), bump: anyOf[uint64](0, 0, 1000)}
-	refusal := member.ErrDiverged
+	refusal := errs.ErrDiverged
 	if w.twoIDs && shared.kind != rolledBack {
-		refusal = member.ErrOtherCluster // the cluster ID derives from the member list
+		refusal = errs.ErrOtherCluster // the cluster ID derives from the member list
 	}
 	for _, m := range majority {
 		d.assign(m, shared)       // all members were up in epoch 0

@@ -6,7 +6,7 @@ import (
 
 	"quoin.dev/pkg/rare"
 
-	"quoin.dev/server/member"
+	"quoin.dev/server/errs"
 )
 
 // forcedAlone is the volume state of a member that keeps its volume and starts with --force-new-cluster.
@@ -92,14 +92,14 @@ func (w *world) checkFirst(grown, alone keyWriter) {
 		alone.expectServed(w.machines)
 		return
 	}
-	if !w.expectRefusal(first, member.ErrDiverged) {
+	if !w.expectRefusal(first, errs.ErrDiverged) {
 		return
 	}
 	if rand.IntN(2) == 0 {
 		holdDown(peers...)
 	}
 	injectAll(anyOf("kill", "restart", "power-cut"), w.machines[:1], injection{})
-	if !w.expectRefusal(first, member.ErrDiverged) || len(alone.written) == 0 {
+	if !w.expectRefusal(first, errs.ErrDiverged) || len(alone.written) == 0 {
 		return
 	}
 	rareRanAlone.Reach()

@@ -5,6 +5,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/server/member"
 )
 
@@ -33,19 +34,19 @@ func (p *process) checkSafeguards(s member.Status) {
 func (p *process) justifies(reason error) bool {
 	m, w := p.machine, p.machine.world
 	switch {
-	case errors.Is(reason, member.ErrRejoining):
+	case errors.Is(reason, errs.ErrRejoining):
 		return m.swapped
-	case errors.Is(reason, member.ErrDiverged):
+	case errors.Is(reason, errs.ErrDiverged):
 		return m.impaired || w.mayFork
 	case errors.Is(reason, member.ErrOutvoted):
 		return w.hasWrongValue()
-	case errors.Is(reason, member.ErrDamaged):
+	case errors.Is(reason, errs.ErrDamaged):
 		return len(m.damaged) > 0
-	case errors.Is(reason, member.ErrOtherCluster):
+	case errors.Is(reason, errs.ErrOtherCluster):
 		return w.mayFork || w.twoIDs
-	case errors.Is(reason, member.ErrDiffers):
+	case errors.Is(reason, errs.ErrDiffers):
 		return w.mayDiffer()
-	case errors.Is(reason, member.ErrUnconfirmed):
+	case errors.Is(reason, errs.ErrUnconfirmed):
 		return w.mayDiffer() || p.diskFailed || len(m.damaged) > 0
 	}
 	return true

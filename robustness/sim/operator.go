@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/server/member"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/state/membership"
@@ -38,7 +39,7 @@ func backup(m *machine, s injection) {
 		select {
 		case <-time.After(s.duration):
 		case <-running.Removed(): // a server closes its streams before it stops the member, which waits for this reader
-			return member.ErrStopped
+			return errs.ErrStopped
 		}
 		data, err = io.ReadAll(db)
 		return err

@@ -109,7 +109,7 @@ func (p *process) runMember() (damaged bool) {
 	}
 	go (&http.Server{Handler: handler, ErrorLog: zap.NewStdLog(p.logger)}).Serve(p.listen(peerPort))
 	go func() {
-		if err := running.CompareFirst(context.Background()); err != nil && !errors.Is(err, member.ErrStopped) {
+		if err := running.CompareFirst(context.Background()); err != nil && !errors.Is(err, errs.ErrStopped) {
 			fatal(err)
 		}
 	}()

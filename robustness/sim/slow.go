@@ -11,6 +11,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/server/member"
 	"quoin.dev/storage/state/lease"
 )
@@ -95,10 +96,10 @@ func (l keyWriter) writeOnce(m *machine) error {
 func (l keyWriter) writeOrSkip(m *machine) error {
 	begun := time.Now()
 	key, err := m.put()
-	if errors.Is(err, member.ErrTooManyRequests) && m.exceedsApplyLag() {
+	if errors.Is(err, errs.ErrTooManyRequests) && m.exceedsApplyLag() {
 		return nil
 	}
-	if err != nil && !(errors.Is(err, member.ErrTimeout) && time.Since(begun) < m.config().RequestTimeout()) {
+	if err != nil && !(errors.Is(err, errs.ErrTimeout) && time.Since(begun) < m.config().RequestTimeout()) {
 		return err
 	}
 	if l.written[key] = true; err != nil {

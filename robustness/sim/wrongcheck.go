@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/server/member"
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/state/apply"
@@ -83,7 +84,7 @@ func (d *divergence) sample(p *process, running *member.Member) {
 	case refusal == nil && found == r.condemned && p != r.condemnedBy:
 		d.report(checkVerdict, "expected %s not to serve %v again after it was found to differ, found that it does after a restart", m.name, found)
 		r.condemned = account{} // report it only once
-	case errors.Is(refusal, member.ErrDiffers) || errors.Is(refusal, member.ErrDamaged):
+	case errors.Is(refusal, errs.ErrDiffers) || errors.Is(refusal, errs.ErrDamaged):
 		d.condemn(p, found)
 	}
 }

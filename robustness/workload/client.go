@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/pkg/sleep"
 )
 
 // client is a goroutine that makes sequential calls, to one member at a time.

@@ -16,7 +16,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client/internal/balance"
-	"quoin.dev/client/internal/sleep"
+	"quoin.dev/pkg/sleep"
 )
 
 // retryUnary returns an interceptor that sends a unary call and retries it when a retry cannot apply anything twice.

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/internal/launch"
-	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/tools/bench/proc"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"quoin.dev/api/etcdserverpb"
-	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/tools/bench/load"
 )
 

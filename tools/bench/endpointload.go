@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"quoin.dev/api/etcdserverpb"
-	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/pkg/sleep"
 )
 
 const (

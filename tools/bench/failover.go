@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/pkg/sleep"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
-	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/tools/bench/proc"
 )
 

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/internal/slowsync"
 )
 

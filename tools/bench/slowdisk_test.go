@@ -11,7 +11,7 @@ import (
 
 	"quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/mvccpb"
-	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/pkg/sleep"
 )
 
 // fakeEndpoint takes 10 ms for a put. Its faults last from the first second to the eighth.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"quoin.dev/api/etcdserverpb"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/internal/cgroup"
-	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/tools/bench/load"
 )
 

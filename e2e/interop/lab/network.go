@@ -13,8 +13,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/internal/link"
-	"quoin.dev/quoin/internal/sleep"
 )
 
 // Partition reports whether data from one member to another is blocked. A member that the relay cannot identify is nil.

@@ -19,8 +19,8 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/internal/launch"
-	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/robustness/history"
 	"quoin.dev/quoin/robustness/internal/binaries"
 	"quoin.dev/quoin/robustness/internal/relay"

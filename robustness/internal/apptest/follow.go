@@ -9,7 +9,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/pkg/sleep"
 )
 
 // follow reports every change of a key to the checker, until ctx is done or stopFollowing is called. It watches all members, so that

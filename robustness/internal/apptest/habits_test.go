@@ -12,7 +12,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/pkg/sleep"
 )
 
 // habits are the parts of a generated service. Each recovers correctly, unless it has one of its mistakes.

@@ -7,8 +7,8 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/internal/launch"
-	"quoin.dev/quoin/internal/sleep"
 )
 
 // kinds returns the default faults of a service, with their effects on the model in place of those on real members.

@@ -10,7 +10,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/robustness/internal/binaries"
 	"quoin.dev/quoin/robustness/internal/relay"
 	"quoin.dev/quoin/robustness/internal/supervisor"

@@ -21,7 +21,7 @@ import (
 	"sync"
 	"time"
 
-	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/robustness/history"
 	"quoin.dev/quoin/robustness/internal/binaries"
 	"quoin.dev/quoin/robustness/internal/clientcheck"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/robustness/internal/relay"
 	"quoin.dev/quoin/robustness/plan"
 )

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/robustness/history"
 )
 

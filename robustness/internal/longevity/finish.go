@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/internal/launch"
-	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/robustness/internal/longevity/aging"
 )
 

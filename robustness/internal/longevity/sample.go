@@ -17,8 +17,8 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/internal/launch"
-	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/robustness/internal/longevity/aging"
 )
 

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"quoin.dev/client"
-	"quoin.dev/client/internal/sleep"
+	"quoin.dev/pkg/sleep"
 )
 
 // Defaults of the options.

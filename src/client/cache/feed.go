@@ -8,8 +8,8 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
-	"quoin.dev/client/internal/sleep"
 	"quoin.dev/client/pages"
+	"quoin.dev/pkg/sleep"
 )
 
 var errRestored = errors.New("the cluster was replaced, or restored to an earlier revision")

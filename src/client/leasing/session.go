@@ -9,7 +9,7 @@ import (
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
 	"quoin.dev/client/concurrency"
-	"quoin.dev/client/internal/sleep"
+	"quoin.dev/pkg/sleep"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
-	"quoin.dev/client/internal/sleep"
+	"quoin.dev/pkg/sleep"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 	"quoin.dev/api/mvccpb"
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
-	"quoin.dev/client/internal/sleep"
 	"quoin.dev/client/pages"
+	"quoin.dev/pkg/sleep"
 )
 
 const (

@@ -19,8 +19,9 @@ import (
 	"quoin.dev/pkg/tlsfiles/certtest"
 	"quoin.dev/pkg/transport"
 
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/consensus/peerhttp"
-	"quoin.dev/server/member"
 	"quoin.dev/server/port/certs"
 )
 
@@ -72,8 +73,8 @@ func TestFollowerMovesLeader(t *testing.T) {
 	w := NewWithT(t)
 	followers := slices.DeleteFunc(startThree(t), func(e *Etcd) bool { return e.Server.IsLeader() })
 	s := followers[0].Server
-	w.Expect(s.MoveLeader(t.Context(), s.Lead(), 1)).To(MatchError(member.ErrBadTransferee))
-	w.Expect(s.server.Member.MoveLeader(t.Context(), uint64(s.ID()))).To(MatchError(member.ErrNotLeader), "the RPC needs the leader")
+	w.Expect(s.MoveLeader(t.Context(), s.Lead(), 1)).To(MatchError(leadership.ErrBadTransferee))
+	w.Expect(s.server.Member.MoveLeader(t.Context(), uint64(s.ID()))).To(MatchError(errs.ErrNotLeader), "the RPC needs the leader")
 	for _, target := range []*EtcdServer{followers[1].Server, s} {
 		changed := s.LeaderChangedNotify()
 		w.Expect(s.MoveLeader(t.Context(), s.Lead(), uint64(target.ID()))).To(Succeed())

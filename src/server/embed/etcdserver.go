@@ -97,7 +97,7 @@ func (s *EtcdServer) CommittedIndex() uint64 { return s.server.Member.Status().C
 func (s *EtcdServer) AppliedIndex() uint64 { return s.server.Member.Status().Applied }
 
 // MoveLeader transfers leadership to a voter, and waits until that voter is the leader. This member need not be the leader. Errors:
-// member.ErrBadTransferee, member.ErrTransferTimeout.
+// leadership.ErrBadTransferee, leadership.ErrTransferTimeout.
 func (s *EtcdServer) MoveLeader(ctx context.Context, _, transferee uint64) error {
 	return s.server.Member.RequestMoveLeader(ctx, transferee)
 }

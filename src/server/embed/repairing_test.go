@@ -11,6 +11,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/damage"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/server/member"
 )
 
@@ -36,7 +37,7 @@ func TestEmbeddedMemberReportsDamageAndRepairsAtItsNextStart(t *testing.T) {
 	}
 	w.Expect(f.Close()).To(Succeed())
 	_, err = get(s)
-	w.Expect(err).To(MatchError(ContainSubstring(member.ErrDamaged.Error())))
+	w.Expect(err).To(MatchError(ContainSubstring(errs.ErrDamaged.Error())))
 	w.Eventually(s.Failed(), "30s").Should(Receive(WithTransform(damage.As, HaveField("Path", path))))
 	s.Stop()
 

@@ -44,3 +44,20 @@ func (e *AlreadyBootstrappedError) Error() string {
 		"add it again and start it with --initial-cluster-state=existing; to rebuild the whole cluster in place, "+
 		"start all members with --initial-cluster-state=new and the same new --initial-cluster-token", e.ID)
 }
+
+// ErrTooManyRequests rejects a request before it enters the log.
+var ErrTooManyRequests = errors.New("etcdserver: too many requests")
+
+// Reasons why clients should use another member. Their texts must stay, because quoinctl matches them.
+var (
+	// ErrDamaged means that this member found damage in its files, and is about to stop. Its next start repairs them.
+	ErrDamaged = errors.New("etcdserver: this member found disk damage and is stopping; use another endpoint")
+	// ErrOtherCluster means that there is no leader because voters belong to another cluster. An election clears it.
+	ErrOtherCluster = errors.New("etcdserver: this member has no leader and is waiting for peers that run as another cluster")
+	// ErrRejoining means that the data directory was emptied or rolled back. It clears when the member has caught up and votes again.
+	ErrRejoining = errors.New("etcdserver: this member lost its data and does not vote until it has caught up")
+	// ErrDiverged means that this member has data that its peers lack or contradict. An operator has to choose between them.
+	ErrDiverged = errors.New("etcdserver: this member's history differs from its peers'")
+	// ErrUnconfirmed means that a peer has other data, and too few members respond to tell which is right. It clears when they do.
+	ErrUnconfirmed = errors.New("etcdserver: this member's data is not confirmed by a majority")
+)

@@ -10,6 +10,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/server/errs"
 )
 
 // etcd#16287: the apply lag at which requests are rejected is configurable, and lease revocations have a higher limit.
@@ -42,7 +43,7 @@ func TestRequestsAreRefusedWhenApplyingIsBehind(t *testing.T) {
 		}
 	}
 	w.Expect(refused).To(BeTrue())
-	w.Expect(<-results).To(MatchError(ErrTooManyRequests))
+	w.Expect(<-results).To(MatchError(errs.ErrTooManyRequests))
 	w.Expect(sent).To(BeNumerically("~", cfg.Limits.MaxApplyLag+2, 2))
 
 	revoked := make(chan error, 1)
@@ -87,7 +88,7 @@ func expectNoStarvation(t *testing.T, m *Member) {
 					return
 				default:
 				}
-				if err := m.do(t, putOf(fmt.Sprint("k", i), 100)); err != nil && !errors.Is(err, ErrTooManyRequests) {
+				if err := m.do(t, putOf(fmt.Sprint("k", i), 100)); err != nil && !errors.Is(err, errs.ErrTooManyRequests) {
 					ended <- err
 					return
 				}

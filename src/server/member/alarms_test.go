@@ -11,6 +11,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/storage/schema"
 	"quoin.dev/storage/state/apply"
 )
@@ -34,7 +35,7 @@ func TestAlarmsFromAllMembersUnderLoad(t *testing.T) {
 		for i, m := range c.members {
 			load(func(n int) {
 				_, err := m.Propose(ctx, &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: fmt.Append(nil, "k", i, n%7)}})
-				if err != nil && !errors.Is(err, apply.ErrNoSpace) && !errors.Is(err, apply.ErrCorrupt) && !errors.Is(err, ErrDiffers) {
+				if err != nil && !errors.Is(err, apply.ErrNoSpace) && !errors.Is(err, apply.ErrCorrupt) && !errors.Is(err, errs.ErrDiffers) {
 					t.Errorf("put: %v", err)
 				}
 			})

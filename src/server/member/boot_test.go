@@ -15,6 +15,7 @@ import (
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/errs"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/state/apply"
@@ -313,7 +314,7 @@ func TestStopIsIdempotent(t *testing.T) {
 		m := startReady(t, singleConfig(t))
 		m.Stop()
 		m.Stop()
-		w.Expect(m.ReadIndex(t.Context())).To(MatchError(ErrStopped))
+		w.Expect(m.ReadIndex(t.Context())).To(MatchError(errs.ErrStopped))
 	})
 }
 
@@ -323,12 +324,12 @@ func TestRequestsToAStoppedMember(t *testing.T) {
 		w := NewWithT(t)
 		m := startReady(t, singleConfig(t))
 		m.Stop()
-		w.Expect(m.View(func(*apply.State) error { return nil })).To(MatchError(ErrStopped))
+		w.Expect(m.View(func(*apply.State) error { return nil })).To(MatchError(errs.ErrStopped))
 		w.Expect(m.Status().StorageVersion).To(BeEmpty())
 		_, _, err := m.Hash()
-		w.Expect(err).To(MatchError(ErrStopped))
+		w.Expect(err).To(MatchError(errs.ErrStopped))
 		_, err = m.Propose(t.Context(), &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("a")}})
-		w.Expect(err).To(MatchError(ErrStopped))
+		w.Expect(err).To(MatchError(errs.ErrStopped))
 		for path, code := range map[string]int{"/version": 200, "/members": 200, "/members/hashkv": 503} {
 			response := httptest.NewRecorder()
 			m.PeerHandler().ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), "GET", path, bodyOf("{}")))

@@ -18,6 +18,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base/health"
 )
 
@@ -104,7 +105,7 @@ func CheckEveryCell(t *testing.T, newServer func(*Member) *grpc.Server) {
 			c := newTrio(t, nil)
 			c.start(t, 0, 1)
 			o := &observed{m: c.members[0], peer: c.members[1], conn: connectTo(t, newServer(c.members[0]))}
-			defer o.m.health.Pin(health.Stopped, ErrStopped, 0) // ends the health service
+			defer o.m.health.Pin(health.Stopped, errs.ErrStopped, 0) // ends the health service
 			noError(t, o.m.CompareFirst(soonCtx(t)))
 			c.putProxyBefore(1, http.StatusBadGateway, func(r *http.Request) bool { return r.URL.Path == "/raft/snapshot" && o.snapshots.Add(1) > 0 })
 			for condition := range health.Conditions {

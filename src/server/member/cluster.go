@@ -36,8 +36,8 @@ func (m *Member) stalled(id uint64) bool {
 // writes do not.
 func (m *Member) QuorumStalled() bool { return m.topology.QuorumStalled() }
 
-// AddMember adds a voter or a learner that has not started yet, and returns it and all members. Errors: ErrNotEnoughStarted,
-// ErrUnhealthy, and those of package membership and of Propose.
+// AddMember adds a voter or a learner that has not started yet, and returns it and all members. Errors: errs.ErrNotEnoughStarted,
+// reconfig.ErrUnhealthy, and those of package membership and of Propose.
 func (m *Member) AddMember(ctx context.Context, peerURLs []string, learner bool) (membership.Member, []membership.Member, error) {
 	return m.reconfig.Add(ctx, peerURLs, learner)
 }
@@ -52,8 +52,8 @@ func (m *Member) UpdateMember(ctx context.Context, id uint64, peerURLs []string)
 	return m.reconfig.Update(ctx, id, peerURLs)
 }
 
-// MoveLeader transfers leadership to another voter and waits until it leads. Errors: ErrNotLeader, ErrBadTransferee,
-// ErrTransferTimeout.
+// MoveLeader transfers leadership to another voter and waits until it leads. Errors: errs.ErrNotLeader, leadership.ErrBadTransferee,
+// leadership.ErrTransferTimeout.
 func (m *Member) MoveLeader(ctx context.Context, target uint64) error {
 	return m.leadership.Move(ctx, target)
 }
@@ -92,7 +92,7 @@ func (m *Member) ServeVersion(w http.ResponseWriter, r *http.Request) {
 }
 
 // ValidateDowngrade checks whether a downgrade could start now, and returns the cluster version, such as "3.7". Errors:
-// ErrDowngradeFormat, ErrDowngradeTarget, ErrDowngradeRuns, ErrNoClusterVersion, and those of ReadIndex.
+// clusterversion.ErrDowngradeFormat, clusterversion.ErrDowngradeTarget, clusterversion.ErrDowngradeRuns, clusterversion.ErrNoClusterVersion, and those of ReadIndex.
 func (m *Member) ValidateDowngrade(ctx context.Context, target string) (cluster string, err error) {
 	return m.versions.ValidateDowngrade(ctx, target)
 }
@@ -102,7 +102,7 @@ func (m *Member) EnableDowngrade(ctx context.Context, target string) (cluster st
 	return m.versions.EnableDowngrade(ctx, target)
 }
 
-// CancelDowngrade ends a downgrade, if there is one. Errors: ErrNoClusterVersion, and those of ReadIndex and Propose.
+// CancelDowngrade ends a downgrade, if there is one. Errors: clusterversion.ErrNoClusterVersion, and those of ReadIndex and Propose.
 func (m *Member) CancelDowngrade(ctx context.Context) (cluster string, err error) {
 	return m.versions.CancelDowngrade(ctx)
 }

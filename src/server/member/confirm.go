@@ -9,6 +9,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/damage"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base/health"
 )
 
@@ -31,11 +32,11 @@ func (m *Member) awaitCompared(ctx context.Context) error {
 // Compared is closed once the comparison that CompareFirst waits for is decided, or has turned out to need members that are down.
 func (m *Member) Compared() <-chan struct{} { return m.health.Compared() }
 
-// CompareFirst waits until a majority has confirmed the data that the member started with. After ErrDiffers it must not serve.
-// Other errors: ErrStopped, that of ctx, and those of the disk. An existing result is returned even if ctx has ended.
+// CompareFirst waits until a majority has confirmed the data that the member started with. After errs.ErrDiffers it must not serve.
+// Other errors: errs.ErrStopped, that of ctx, and those of the disk. An existing result is returned even if ctx has ended.
 func (m *Member) CompareFirst(ctx context.Context) error {
 	err := m.standing.First(ctx)
-	if errors.Is(err, ErrDiffers) && damage.As(err) == nil {
+	if errors.Is(err, errs.ErrDiffers) && damage.As(err) == nil {
 		return fmt.Errorf("member: %w. %s. To replace its data, %s", err, m.outvotedDamage().NextStep, nextStep[pb.AlarmType_CORRUPT])
 	}
 	return err

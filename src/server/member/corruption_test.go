@@ -10,6 +10,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/errs"
 	"quoin.dev/storage/state/apply"
 )
 
@@ -58,7 +59,7 @@ func TestDamageAtRestIsFoundBeforeServing(t *testing.T) {
 		c.diverge(t, 1)
 		c.stop(1)
 		c.start(t, 1)
-		w.Expect(c.members[1].CompareFirst(soonCtx(t))).To(MatchError(ErrDiffers))
+		w.Expect(c.members[1].CompareFirst(soonCtx(t))).To(MatchError(errs.ErrDiffers))
 		c.stop(2)
 		c.start(t, 2)
 		w.Expect(c.members[2].CompareFirst(soonCtx(t))).To(Succeed(), "another one is damaged, not this")
@@ -81,12 +82,12 @@ func TestTieAtStartupMarksNoMemberCorrupt(t *testing.T) {
 		}
 		c.start(t, 0, 1)
 		for _, m := range c.members[:2] {
-			w.Eventually(m.NotFounded, soon).Should(MatchError(ErrUnconfirmed))
-			w.Expect(m.Read(func(*apply.State) error { return nil })).To(MatchError(ErrUnconfirmed))
+			w.Eventually(m.NotFounded, soon).Should(MatchError(errs.ErrUnconfirmed))
+			w.Expect(m.Read(func(*apply.State) error { return nil })).To(MatchError(errs.ErrUnconfirmed))
 			w.Expect(m.Trusted()).To(Succeed())
 		}
 		c.start(t, 2)
-		w.Expect(c.members[0].CompareFirst(soonCtx(t))).To(MatchError(ErrDiffers))
+		w.Expect(c.members[0].CompareFirst(soonCtx(t))).To(MatchError(errs.ErrDiffers))
 		w.Expect(c.members[1].CompareFirst(soonCtx(t))).To(Succeed())
 		expectServes(t, c.members[1], "k", "value-is-right")
 	})
@@ -99,7 +100,7 @@ func (c *trio) startTie(t *testing.T) {
 	c.stop(1)
 	c.startSmall(t, 0, 1)
 	for _, m := range c.members[:2] {
-		NewWithT(t).Eventually(m.NotFounded, soon).Should(MatchError(ErrUnconfirmed))
+		NewWithT(t).Eventually(m.NotFounded, soon).Should(MatchError(errs.ErrUnconfirmed))
 	}
 }
 
@@ -112,8 +113,8 @@ func TestDisputeLastsWhileThePeerIsDown(t *testing.T) {
 		c.stop(2)
 		c.startTie(t)
 		c.stop(1)
-		w.Consistently(c.members[0].newRepairServer().Unfit, c.cfgs[0].RequestTimeout()).Should(MatchError(ErrUnconfirmed))
-		w.Expect(c.members[0].OpenDatabase()).Error().To(MatchError(ErrUnconfirmed))
+		w.Consistently(c.members[0].newRepairServer().Unfit, c.cfgs[0].RequestTimeout()).Should(MatchError(errs.ErrUnconfirmed))
+		w.Expect(c.members[0].OpenDatabase()).Error().To(MatchError(errs.ErrUnconfirmed))
 		c.startSmall(t, 1, 2)
 		w.Expect(c.members[1].CompareFirst(soonCtx(t))).To(Succeed())
 		w.Expect(c.members[1].newRepairServer().Unfit()).To(Succeed())
@@ -133,7 +134,7 @@ func TestDisputeOutlastsARestartUntilItIsDecided(t *testing.T) {
 			noError(t, c.startRepairing(t, 1).wait(t))
 			return c.members[1].NotFounded()
 		}
-		w.Expect(restartAlone()).To(MatchError(ErrUnconfirmed))
+		w.Expect(restartAlone()).To(MatchError(errs.ErrUnconfirmed))
 		c.startSmall(t, 2)
 		w.Expect(c.members[1].CompareFirst(soonCtx(t))).To(Succeed())
 		c.stop(2)
@@ -169,7 +170,7 @@ func TestDamageIsFoundByACompaction(t *testing.T) {
 		m := c.members[victim]
 		c.diverge(t, victim)
 		m.compact(t, 23)
-		w.Eventually(m.Trusted, soon).Should(MatchError(ErrDiffers))
+		w.Eventually(m.Trusted, soon).Should(MatchError(errs.ErrDiffers))
 		alarm := fmt.Sprintf("%x CORRUPT", m.id)
 		for _, other := range c.members {
 			w.Eventually(func() []string { return other.alarmNames(t) }, soon).Should(Equal([]string{alarm}))
@@ -183,7 +184,7 @@ func TestDamageIsFoundByACompaction(t *testing.T) {
 		c.stop(victim)
 		c.start(t, victim)
 		m = c.members[victim]
-		w.Expect(m.Trusted()).To(MatchError(ErrDiffers))
+		w.Expect(m.Trusted()).To(MatchError(errs.ErrDiffers))
 		m.disarm(t, pb.AlarmType_CORRUPT)
 		w.Expect(m.Trusted()).To(Succeed())
 	})
@@ -260,13 +261,13 @@ func TestCorruptionFailsReadsInProgress(t *testing.T) {
 		}()
 		<-begun
 		noError(t, m.CompareFirst(soonCtx(t))) // a later confirmation would end the condition
-		m.health.SetDiffers(ErrDiffers)
-		m.health.SetDiffers(ErrDiffers)
+		m.health.SetDiffers(errs.ErrDiffers)
+		m.health.SetDiffers(errs.ErrDiffers)
 		close(resume)
-		w.Expect(<-response).To(MatchError(ErrDiffers), "it began before")
+		w.Expect(<-response).To(MatchError(errs.ErrDiffers), "it began before")
 		w.Eventually(ctx.Done(), soon).Should(BeClosed())
-		w.Expect(context.Cause(ctx)).To(MatchError(ErrDiffers))
-		w.Expect(m.do(t, putOf("k", 1))).To(MatchError(ErrDiffers))
+		w.Expect(context.Cause(ctx)).To(MatchError(errs.ErrDiffers))
+		w.Expect(m.do(t, putOf("k", 1))).To(MatchError(errs.ErrDiffers))
 		m.health.SetDiffers(nil)
 		w.Expect(m.do(t, putOf("k", 1))).To(Succeed())
 		ctx, cancel = m.WhileTrusted(t.Context())

@@ -10,12 +10,13 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/human"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/data/aside"
 	"quoin.dev/server/internal/safety/repair"
 )
 
-// ErrOutvoted takes the place of ErrDamaged, which it matches, if the files are intact but a majority has other data.
+// ErrOutvoted takes the place of errs.ErrDamaged, which it matches, if the files are intact but a majority has other data.
 var ErrOutvoted error = outvotedStop{}
 
 type outvotedStop struct{}
@@ -24,14 +25,14 @@ func (outvotedStop) Error() string {
 	return "etcdserver: a majority has outvoted this member's data, and it is stopping; use another endpoint"
 }
 
-func (outvotedStop) Unwrap() error { return ErrDamaged }
+func (outvotedStop) Unwrap() error { return errs.ErrDamaged }
 
-// outvotedFinding describes the data of an outvoted member. It matches ErrDiffers.
+// outvotedFinding describes the data of an outvoted member. It matches errs.ErrDiffers.
 type outvotedFinding struct{}
 
 func (outvotedFinding) Error() string { return aside.OutvotedFinding }
 
-func (outvotedFinding) Unwrap() error { return ErrDiffers }
+func (outvotedFinding) Unwrap() error { return errs.ErrDiffers }
 
 func (m *Member) outvotedDamage() *damage.Error {
 	command := "quoinctl member diff " + human.ShellPath(m.cfg.DataDir, "")

@@ -16,6 +16,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/data/store"
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/state/apply"
@@ -55,7 +56,7 @@ func TestDefragmentWhileServing(t *testing.T) {
 		w.Expect(m.hash(t).Hash).To(Equal(before.Hash))
 		m.put(t, "key1", "new")
 		m.Stop()
-		w.Expect(m.Defragment(t.Context())).To(MatchError(ErrStopped))
+		w.Expect(m.Defragment(t.Context())).To(MatchError(errs.ErrStopped))
 		m = startReady(t, m.cfg)
 		w.Expect(m.get(t, "key1")).To(Equal("new"))
 	})
@@ -155,7 +156,7 @@ func TestHashDoesNotBlockAnInstall(t *testing.T) {
 			_, err := m.HashKV(0)
 			hashed <- err
 		}()
-		w.Eventually(hashed, soon).Should(Receive(MatchError(ErrStopped)), "nothing has replaced the state that was closed")
+		w.Eventually(hashed, soon).Should(Receive(MatchError(errs.ErrStopped)), "nothing has replaced the state that was closed")
 	})
 }
 

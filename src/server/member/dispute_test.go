@@ -12,6 +12,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/data/datadir"
 )
 
@@ -66,7 +67,7 @@ func TestMemberThatNeedsASnapshotSettlesADispute(t *testing.T) {
 				c.startTie(t)
 				c.makeLeader(t, leader)
 				c.startSmall(t, 2)
-				NewWithT(t).Expect(c.members[0].CompareFirst(soonCtx(t))).To(MatchError(ErrDiffers))
+				NewWithT(t).Expect(c.members[0].CompareFirst(soonCtx(t))).To(MatchError(errs.ErrDiffers))
 				c.stop(0)
 				for _, m := range c.members[1:] {
 					expectServes(t, m, "k", "value-is-right")
@@ -96,7 +97,7 @@ func TestDisputeWithoutEvidenceNeedsTheOperator(t *testing.T) {
 		noError(t, c.startRepairing(t, 2).wait(t))
 		w.Consistently(c.members[2].Ready(), soon, never).ShouldNot(BeClosed())
 		for _, m := range c.members[:2] {
-			w.Expect(m.NotFounded()).To(MatchError(ErrUnconfirmed))
+			w.Expect(m.NotFounded()).To(MatchError(errs.ErrUnconfirmed))
 			w.Expect(m.NotFounded()).To(MatchError(ContainSubstring("`quoinutl recover --data-dir " + m.cfg.DataDir + "`")))
 		}
 		c.stopAll()
@@ -127,7 +128,7 @@ func TestDisputeIsSettledWhenAllStartTogether(t *testing.T) {
 			c.stopAll()
 			c.network.Delay(roundTrip / 2)
 			c.startSmall(t, 0, 1, 2)
-			NewWithT(t).Expect(c.members[0].CompareFirst(soonCtx(t))).To(MatchError(ErrDiffers))
+			NewWithT(t).Expect(c.members[0].CompareFirst(soonCtx(t))).To(MatchError(errs.ErrDiffers))
 			expectServes(t, c.members[1], "k", "value-is-right")
 		})
 	}

@@ -14,6 +14,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/membershippb"
 
+	"quoin.dev/server/internal/cluster/clusterversion"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
 	"quoin.dev/storage/state/membership"
@@ -44,7 +45,7 @@ func TestDowngradeAndBack(t *testing.T) {
 		}
 		_, follower := c.leaderAndFollower(t)
 		for target, want := range map[string]error{
-			"x": ErrDowngradeFormat, "": ErrDowngradeFormat, "3.7": ErrDowngradeTarget, "3.5": ErrDowngradeTarget, "3.8": ErrDowngradeTarget, "2.6": ErrDowngradeTarget,
+			"x": clusterversion.ErrDowngradeFormat, "": clusterversion.ErrDowngradeFormat, "3.7": clusterversion.ErrDowngradeTarget, "3.5": clusterversion.ErrDowngradeTarget, "3.8": clusterversion.ErrDowngradeTarget, "2.6": clusterversion.ErrDowngradeTarget,
 		} {
 			_, err := follower.EnableDowngrade(t.Context(), target)
 			w.Expect(err).To(MatchError(want), target)
@@ -56,16 +57,16 @@ func TestDowngradeAndBack(t *testing.T) {
 		w.Expect(follower.EnableDowngrade(t.Context(), "3.6.1")).To(Equal("3.7"))
 		if follower.store.Cluster().Version() == "3.7.0" { // the leader checks every few seconds
 			_, err := follower.EnableDowngrade(t.Context(), "3.6")
-			w.Expect(err).To(Or(MatchError(ErrDowngradeRuns), MatchError(ErrDowngradeTarget)))
+			w.Expect(err).To(Or(MatchError(clusterversion.ErrDowngradeRuns), MatchError(clusterversion.ErrDowngradeTarget)))
 		}
 		for i, m := range c.members {
 			m.awaitVersion(t, "3.6.0")
 			w.Expect(m.Status().Downgrade).To(Equal(membership.Downgrade{Enabled: true, TargetVersion: "3.6.0"}))
 			w.Eventually(m.lastSnapshot, soon).ShouldNot(BeZero(), "an older server would read the log from its beginning")
 			_, err := m.ValidateDowngrade(t.Context(), "3.6")
-			w.Expect(err).To(MatchError(ErrDowngradeTarget))
+			w.Expect(err).To(MatchError(clusterversion.ErrDowngradeTarget))
 			_, err = m.ValidateDowngrade(t.Context(), "3.5")
-			w.Expect(err).To(MatchError(ErrDowngradeRuns))
+			w.Expect(err).To(MatchError(clusterversion.ErrDowngradeRuns))
 			response := m.peerRequest(http.MethodGet, "/downgrade/enabled")
 			w.Expect(response.Body.String()).To(Equal("true"))
 			w.Expect(response.Header().Get(membership.ClusterIDHeader)).To(Equal(membership.FormatID(m.clusterID)))

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	. "github.com/onsi/gomega"
+
+	"quoin.dev/server/internal/data/snapshotter"
 )
 
 // A member that has lost its volume and waits for its peers must not replace a backup with an empty one.
@@ -19,7 +21,7 @@ func TestSnapshotNeedsALeaderOrData(t *testing.T) {
 		}
 		c := newTrio(t, nil)
 		m := startMember(t, c.cfgs[0])
-		w.Expect(open(m)).To(MatchError(ErrNoData))
+		w.Expect(open(m)).To(MatchError(snapshotter.ErrNoData))
 		w.Expect(m.snapshots.Status().Reading).To(BeZero())
 		m.Stop()
 

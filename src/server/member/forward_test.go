@@ -11,6 +11,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/storage/state/auth"
 	"quoin.dev/storage/state/lease"
 )
@@ -82,7 +83,7 @@ func TestForwardedPromotionFollowsTheLeader(t *testing.T) {
 			w.Eventually(arrived, soon).Should(Receive())
 			w.Expect(leader.MoveLeader(soonCtx(t), follower.id)).To(Succeed())
 			err := <-result
-			if !served && errors.Is(err, ErrLearnerNotReady) {
+			if !served && errors.Is(err, errs.ErrLearnerNotReady) {
 				return // the new leader has responded, before it heard from the learner
 			}
 			w.Expect(err).NotTo(HaveOccurred())

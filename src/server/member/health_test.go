@@ -10,6 +10,8 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/base/health"
 )
 
 // startOnFS starts a single member on fs. The channel receives its fatal error.
@@ -41,14 +43,14 @@ func TestStuckDiskIsReported(t *testing.T) {
 		put := make(chan error, 1)
 		go func() { put <- m.do(t, putOf("k", 1)) }()
 		w.Eventually(changed, soon).Should(BeClosed())
-		w.Expect(m.reasons()).To(Equal([]error{ErrDiskStalled}))
-		w.Expect(m.Status().Unwell).To(Equal([]error{ErrDiskStalled}))
+		w.Expect(m.reasons()).To(Equal([]error{health.ErrDiskStalled}))
+		w.Expect(m.Status().Unwell).To(Equal([]error{health.ErrDiskStalled}))
 		w.Expect(m.Condition()).To(HavePrefix("not ready: "))
-		w.Eventually(put, soon).Should(Receive(MatchError(ErrTimeout)), "the only member is ready until its writes fail")
+		w.Eventually(put, soon).Should(Receive(MatchError(errs.ErrTimeout)), "the only member is ready until its writes fail")
 		release()
 		w.Eventually(m.reasons, soon).Should(BeEmpty())
 		m.Stop()
-		w.Expect(m.reasons()).To(Equal([]error{ErrStopped}))
+		w.Expect(m.reasons()).To(Equal([]error{errs.ErrStopped}))
 	})
 }
 
@@ -68,7 +70,7 @@ func TestDiskErrorIsFatal(t *testing.T) {
 			w.Eventually(fatal, soon).Should(Receive(MatchError(broken)))
 			fault.Heal() // too late
 			m.Stop()
-			w.Eventually(put, soon).Should(Receive(MatchError(ErrStopped)), "nothing more is acknowledged")
+			w.Eventually(put, soon).Should(Receive(MatchError(errs.ErrStopped)), "nothing more is acknowledged")
 		})
 	}
 }
@@ -81,7 +83,7 @@ func TestUnhealthyLeaderTransfersLeadership(t *testing.T) {
 		c.start(t, 0, 1, 2)
 		first := c.awaitLeader(t)
 		noError(t, c.members[first].CompareFirst(soonCtx(t))) // a later confirmation would end the condition
-		c.members[first].health.SetDiffers(ErrDiffers)
+		c.members[first].health.SetDiffers(errs.ErrDiffers)
 		w.Eventually(c.leader, soon).ShouldNot(Or(Equal(-1), Equal(first)))
 		w.Consistently(c.leader, never).ShouldNot(Equal(first))
 		c.members[(first+1)%3].put(t, "k", "v")

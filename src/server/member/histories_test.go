@@ -12,6 +12,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/errs"
 	"quoin.dev/storage/wal"
 )
 
@@ -46,13 +47,13 @@ func TestFirstMemberDoesNotServeASecondCluster(t *testing.T) {
 		c.start(t, 0)
 		c.members[0].put(t, "a", "split")
 		c.launch(t, 1)
-		w.Eventually(c.members[0].NotFounded, soon).Should(MatchError(ErrDiverged), "the witness needs no quorum")
+		w.Eventually(c.members[0].NotFounded, soon).Should(MatchError(errs.ErrDiverged), "the witness needs no quorum")
 		c.start(t, 2)
 		expectServes(t, c.members[1], "a", "1")
 
 		c.stopAll()
 		c.launch(t, 0)
-		w.Eventually(c.members[0].NotFounded, soon).Should(MatchError(ErrDiverged), "a restart is no evidence")
+		w.Eventually(c.members[0].NotFounded, soon).Should(MatchError(errs.ErrDiverged), "a restart is no evidence")
 
 		c.stop(0)
 		c.cfgs[0].Storage.ForceNewCluster = true
@@ -105,7 +106,7 @@ func TestDirectoryOfEtcdJoinsOnlyItsOwnHistory(t *testing.T) {
 				expectServes(t, c.members[2], "a", "new")
 				return
 			}
-			w.Eventually(c.members[2].NotFounded, soon).Should(MatchError(ErrDiverged))
+			w.Eventually(c.members[2].NotFounded, soon).Should(MatchError(errs.ErrDiverged))
 			expectServes(t, c.members[0], "a", "new")
 		})
 	}
@@ -128,9 +129,9 @@ func TestElectionsDoNotEraseADivergence(t *testing.T) {
 		c.start(t, 0, 1)
 		c.elect(t, 45)
 		c.launch(t, 2)
-		w.Eventually(c.members[2].NotFounded, soon).Should(MatchError(ErrDiverged))
+		w.Eventually(c.members[2].NotFounded, soon).Should(MatchError(errs.ErrDiverged))
 		c.elect(t, 45)
-		w.Expect(c.members[2].NotFounded()).To(MatchError(ErrDiverged))
+		w.Expect(c.members[2].NotFounded()).To(MatchError(errs.ErrDiverged))
 		expectServes(t, c.members[0], "only", "")
 	})
 }
@@ -190,7 +191,7 @@ func TestCopiesFromDifferentTimesResume(t *testing.T) {
 		}
 		c.launch(t, 2)
 		c.launch(t, 0)
-		w.Eventually(c.members[0].NotFounded, soon).Should(MatchError(ErrRejoining))
+		w.Eventually(c.members[0].NotFounded, soon).Should(MatchError(errs.ErrRejoining))
 		w.Consistently(c.members[2].node.Leader, never).Should(BeZero(), "the member that is down may have more")
 		c.launch(t, 1)
 		for _, m := range c.members {

@@ -13,6 +13,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/membershippb"
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/cluster/clusterversion"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
 	"quoin.dev/storage/state/auth"
@@ -72,7 +73,7 @@ func TestHoldEndsWithFinalize(t *testing.T) {
 			if legacy.Is(version) {
 				_, _, err = m.AddMember(soonCtx(t), []string{"http://127.0.0.1:3"}, true)
 				w.Expect(err).To(MatchError(membership.ErrTooManyLearners))
-				w.Expect(m.EnableDowngrade(soonCtx(t), "3.3")).Error().To(MatchError(ErrDowngradeTarget))
+				w.Expect(m.EnableDowngrade(soonCtx(t), "3.3")).Error().To(MatchError(clusterversion.ErrDowngradeTarget))
 			}
 			w.Expect(m.RemoveMember(soonCtx(t), learner.ID)).To(HaveLen(1))
 			w.Expect(m.Versions()).To(And(HaveField("Cluster", version), HaveField("Storage", schema.StorageVersionFor(version))))

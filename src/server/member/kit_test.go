@@ -20,6 +20,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/errs"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/state/apply"
@@ -83,7 +84,7 @@ func withDefaults(t testing.TB, o Options) Options {
 	o.WALSegmentBytes = cmp.Or(o.WALSegmentBytes, defaultSegments)
 	if o.Fatal == nil {
 		o.Fatal = func(err error) {
-			if !errors.Is(err, ErrDiffers) { // the member leaves service, and its test restarts it for the repair
+			if !errors.Is(err, errs.ErrDiffers) { // the member leaves service, and its test restarts it for the repair
 				t.Errorf("the member failed: %v", err)
 			}
 		}
@@ -130,8 +131,8 @@ func (m *Member) put(t testing.TB, key, value string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), soon)
 	defer cancel()
-	err := ErrTimeoutLeaderFail
-	for errors.Is(err, ErrTimeoutLeaderFail) && ctx.Err() == nil {
+	err := errs.ErrTimeoutLeaderFail
+	for errors.Is(err, errs.ErrTimeoutLeaderFail) && ctx.Err() == nil {
 		_, err = m.Propose(ctx, &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key), Value: []byte(value)}})
 	}
 	if err != nil {
@@ -145,7 +146,7 @@ func (m *Member) tryPut(t testing.TB, key string, timeout time.Duration) int64 {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	result, err := m.Propose(ctx, &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key)}})
-	for _, late := range []error{context.DeadlineExceeded, ErrTimeout, ErrTimeoutLeaderFail, ErrTimeoutConnectionLost} {
+	for _, late := range []error{context.DeadlineExceeded, errs.ErrTimeout, errs.ErrTimeoutLeaderFail, errs.ErrTimeoutConnectionLost} {
 		if errors.Is(err, late) {
 			return 0
 		}

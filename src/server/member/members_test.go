@@ -15,6 +15,8 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/storage/schema"
 	"quoin.dev/storage/state/membership"
 )
@@ -121,7 +123,7 @@ func TestMemberLifecycle(t *testing.T) {
 		w.Expect(all).To(ContainElement(added))
 
 		_, err = follower.PromoteMember(soonCtx(t), added.ID)
-		w.Expect(err).To(MatchError(ErrLearnerNotReady), "etcd#15096: it was never started")
+		w.Expect(err).To(MatchError(errs.ErrLearnerNotReady), "etcd#15096: it was never started")
 		n.start(t, all)
 		w.Eventually(n.Ready(), soon).Should(BeClosed())
 		w.Expect(n.ID()).To(Equal(added.ID))
@@ -199,7 +201,7 @@ func TestLastVoterCannotBeRemoved(t *testing.T) {
 		cfg := singleConfig(t)
 		m := startReady(t, cfg)
 		_, err := m.RemoveMember(soonCtx(t), m.id)
-		w.Expect(err).To(MatchError(ErrNotEnoughStarted))
+		w.Expect(err).To(MatchError(errs.ErrNotEnoughStarted))
 		withoutReconfigCheck(cfg)
 		_, err = m.RemoveMember(soonCtx(t), m.id)
 		w.Expect(err).To(MatchError(membership.ErrLastVoter))
@@ -286,11 +288,11 @@ func TestMoveLeader(t *testing.T) {
 		c := newTrio(t, withoutReconfigCheck)
 		c.start(t, 0, 1, 2)
 		leader, follower := c.leaderAndFollower(t)
-		w.Expect(follower.MoveLeader(soonCtx(t), leader.id)).To(MatchError(ErrNotLeader))
+		w.Expect(follower.MoveLeader(soonCtx(t), leader.id)).To(MatchError(errs.ErrNotLeader))
 		learner, _, err := leader.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
 		w.Expect(err).NotTo(HaveOccurred())
-		w.Expect(leader.MoveLeader(soonCtx(t), learner.ID)).To(MatchError(ErrBadTransferee))
-		w.Expect(leader.MoveLeader(soonCtx(t), 77)).To(MatchError(ErrBadTransferee))
+		w.Expect(leader.MoveLeader(soonCtx(t), learner.ID)).To(MatchError(leadership.ErrBadTransferee))
+		w.Expect(leader.MoveLeader(soonCtx(t), 77)).To(MatchError(leadership.ErrBadTransferee))
 		w.Expect(leader.MoveLeader(soonCtx(t), leader.id)).To(Succeed())
 		term := leader.node.Term()
 		w.Expect(leader.MoveLeader(soonCtx(t), follower.id)).To(Succeed())
@@ -301,7 +303,7 @@ func TestMoveLeader(t *testing.T) {
 		c.stop(c.indexOf(leader))
 		short, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 		defer cancel()
-		w.Expect(follower.MoveLeader(short, leader.id)).To(MatchError(ErrTransferTimeout))
+		w.Expect(follower.MoveLeader(short, leader.id)).To(MatchError(leadership.ErrTransferTimeout))
 		follower.put(t, "it", "still leads")
 	})
 }

@@ -10,6 +10,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/membershippb"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/consensus/raftnode"
 	"quoin.dev/server/internal/data/lineage"
 	"quoin.dev/storage/mvcc"
@@ -135,7 +136,7 @@ func TestContestedMajorityDoesNotUndoAWriteOfEtcd(t *testing.T) {
 		w, c := NewWithT(t), startMixed(t, seesStrict, seesStrict, seesLax)
 		expectRefusals := func() {
 			for _, m := range c.members[:2] {
-				w.Expect(errors.Join(m.ReadIndex(t.Context()), m.ServesKeys())).To(MatchError(ErrDiffers))
+				w.Expect(errors.Join(m.ReadIndex(t.Context()), m.ServesKeys())).To(MatchError(errs.ErrDiffers))
 			}
 		}
 		c.commitNestedPut(t)

@@ -7,6 +7,10 @@ import (
 	"time"
 
 	. "github.com/onsi/gomega"
+
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/cluster/reconfig"
+	"quoin.dev/server/internal/consensus/leadership"
 )
 
 // These tests take an operator's next step while one member's disk is frozen.
@@ -48,7 +52,7 @@ func TestAwaitDisk(t *testing.T) {
 		defer cancel()
 		w.Expect(leader.AwaitDisk(prompt)).To(Succeed())
 		w.Expect(frozen.AwaitDisk(prompt)).To(MatchError(context.DeadlineExceeded))
-		w.Expect(frozen.AwaitDisk(t.Context())).To(MatchError(ErrTimeout))
+		w.Expect(frozen.AwaitDisk(t.Context())).To(MatchError(errs.ErrTimeout))
 		time.AfterFunc(time.Second, thaw)
 		w.Expect(frozen.AwaitDisk(t.Context())).To(Succeed())
 	})
@@ -68,8 +72,8 @@ func TestMoveLeaderToAFrozenMember(t *testing.T) {
 			move := func(want error) func() {
 				return func() { w.Expect(asked.RequestMoveLeader(t.Context(), frozen.id)).To(MatchError(want)) }
 			}
-			w.Expect(longestPause(t, leader, move(ErrTransferTimeout))).To(BeNumerically("<", leader.ElectionTimeout()*12/10))
-			w.Expect(longestPause(t, leader, move(ErrBadTransferee))).To(BeNumerically("<", 100*time.Millisecond), "the stall is known by now")
+			w.Expect(longestPause(t, leader, move(leadership.ErrTransferTimeout))).To(BeNumerically("<", leader.ElectionTimeout()*12/10))
+			w.Expect(longestPause(t, leader, move(leadership.ErrBadTransferee))).To(BeNumerically("<", 100*time.Millisecond), "the stall is known by now")
 			w.Expect(leader.node.Term()).To(Equal(term))
 			thaw()
 			w.Eventually(func() error { return asked.RequestMoveLeader(t.Context(), frozen.id) }, soon).Should(Succeed())
@@ -82,7 +86,9 @@ func TestMoveLeaderToAMemberThatIgnoresIt(t *testing.T) {
 		w, c := NewWithT(t), newFreezer(t, 0, nil)
 		leader, target := c.leaderAndFollower(t)
 		leader.leadership.Append = func(context.Context) error { c.isolate(c.indexOf(target)); return nil } // with the whole log
-		pause := longestPause(t, leader, func() { w.Expect(leader.MoveLeader(t.Context(), target.id)).To(MatchError(ErrTransferTimeout)) })
+		pause := longestPause(t, leader, func() {
+			w.Expect(leader.MoveLeader(t.Context(), target.id)).To(MatchError(leadership.ErrTransferTimeout))
+		})
 		w.Expect(pause).To(BeNumerically("<", leader.ElectionTimeout()*12/10))
 	})
 }
@@ -136,10 +142,10 @@ func TestFrozenMemberDoesNotCountInAMembershipChange(t *testing.T) {
 			for _, through := range c.members {
 				for _, healthy := range []*Member{one, other} {
 					_, err := through.RemoveMember(soonCtx(t), healthy.id)
-					w.Expect(err).To(MatchError(ErrUnhealthy))
+					w.Expect(err).To(MatchError(reconfig.ErrUnhealthy))
 				}
 				_, _, err := through.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, false)
-				w.Expect(err).To(MatchError(ErrUnhealthy))
+				w.Expect(err).To(MatchError(reconfig.ErrUnhealthy))
 				w.Expect(through.QuorumStalled()).To(BeFalse())
 			}
 			_, err := one.RemoveMember(soonCtx(t), frozen.id)
@@ -184,7 +190,7 @@ func TestFrozenLearnerIsNotPromoted(t *testing.T) {
 			_, err := leader.reconfig.PromoteLocal(soonCtx(t), learner.ID)
 			return err
 		}
-		w.Expect(promote()).To(MatchError(ErrLearnerNotReady))
+		w.Expect(promote()).To(MatchError(errs.ErrLearnerNotReady))
 		thaw()
 		w.Eventually(promote, soon).Should(Succeed())
 	})

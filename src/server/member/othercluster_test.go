@@ -7,6 +7,8 @@ import (
 
 	. "github.com/onsi/gomega"
 	"go.uber.org/zap/zaptest/observer"
+
+	"quoin.dev/server/errs"
 )
 
 // replace launches member i with an empty directory, as an initial member of another cluster.
@@ -28,7 +30,7 @@ func TestClusterIsRebuiltInPlace(t *testing.T) {
 
 		c.replace(t, 0, "new")
 		first := c.members[0]
-		waits := And(HaveLen(1), ContainElement(MatchError(And(HavePrefix(ErrOtherCluster.Error()), ContainSubstring(c.ports[1].url), ContainSubstring(c.ports[2].url)))))
+		waits := And(HaveLen(1), ContainElement(MatchError(And(HavePrefix(errs.ErrOtherCluster.Error()), ContainSubstring(c.ports[1].url), ContainSubstring(c.ports[2].url)))))
 		reasons := func() []error { list, _ := c.members[0].Health(); return list }
 		w.Eventually(reasons, soon).Should(waits)
 		old.put(t, "while", "one is replaced")
@@ -77,7 +79,7 @@ func TestClusterIDMismatchWarningNamesBothFlags(t *testing.T) {
 		c.cfgs[1].Cluster.InitialCluster += ",m3=http://127.0.0.1:3"
 		c.launch(t, 0)
 		m, logs := startWithLogs(t, c.cfgs[1])
-		w.Eventually(m.NotFounded, soon).Should(MatchError(ErrOtherCluster))
+		w.Eventually(m.NotFounded, soon).Should(MatchError(errs.ErrOtherCluster))
 		warnings := func() []observer.LoggedEntry {
 			return logs.FilterMessage("no leader; waiting for peers that belong to another cluster").All()
 		}

@@ -15,6 +15,7 @@ import (
 	"quoin.dev/pkg/damage"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/data/lineage"
 	"quoin.dev/storage/state/apply"
 )
@@ -23,7 +24,7 @@ import (
 func (c *trio) expectSelfRepair(t *testing.T, i, like int) {
 	t.Helper()
 	w := NewWithT(t)
-	w.Eventually(c.members[i].ServesKeys, soon).Should(MatchError(ErrDamaged))
+	w.Eventually(c.members[i].ServesKeys, soon).Should(MatchError(errs.ErrDamaged))
 	c.stop(i)
 	repair := c.startRepairing(t, i)
 	noError(t, repair.wait(t))
@@ -73,7 +74,7 @@ func TestOutvotedMemberKeepsItsFilesUntilTheOthersHaveAQuorum(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w, c := NewWithT(t), divergedTrio(t, 1, nil)
 		c.members[1].compact(t, 3)
-		w.Eventually(c.members[0].ServesKeys, soon).Should(MatchError(ErrDamaged))
+		w.Eventually(c.members[0].ServesKeys, soon).Should(MatchError(errs.ErrDamaged))
 		c.stopAll()
 		c.launch(t, 1)
 		repair := c.startRepairing(t, 0)
@@ -110,9 +111,9 @@ func TestOutvotedMemberThatCannotRepairItselfAbstains(t *testing.T) {
 
 			noError(t, leader.raise(t.Context(), c.members[0].id, pb.AlarmType_CORRUPT))
 			c.members[0].disarm(t, pb.AlarmType_CORRUPT)
-			w.Expect(c.members[0].ServesKeys()).To(MatchError(ErrDiffers))
+			w.Expect(c.members[0].ServesKeys()).To(MatchError(errs.ErrDiffers))
 			c.stop(0)
-			w.Expect(startError(t, c.cfgs[0])).To(MatchError(ErrDiffers))
+			w.Expect(startError(t, c.cfgs[0])).To(MatchError(errs.ErrDiffers))
 			w.Expect(setAside(c.cfgs[0], "db")).To(BeEmpty())
 		})
 	}
@@ -124,7 +125,7 @@ func TestSuspicionWithoutAMajorityDiscardsNothing(t *testing.T) {
 		m := c.members[1]
 		c.stop(2)
 		m.suspect()
-		w.Consistently(m.ServesKeys, time.Minute, time.Second).Should(MatchError(ErrDiffers))
+		w.Consistently(m.ServesKeys, time.Minute, time.Second).Should(MatchError(errs.ErrDiffers))
 		c.start(t, 2)
 		w.Eventually(m.ServesKeys, soon).Should(Succeed())
 		w.Expect(m.fence.Standing()).To(BeZero())
@@ -204,7 +205,7 @@ func TestMembersThatAreWrongInDifferentWaysKeepTheirData(t *testing.T) {
 			}
 			time.Sleep(3 * time.Minute)
 			for _, wrong := range c.members[:2] {
-				w.Expect(wrong.ServesKeys()).To(MatchError(ErrDiffers))
+				w.Expect(wrong.ServesKeys()).To(MatchError(errs.ErrDiffers))
 				w.Expect(wrong.fence.Standing()).To(Equal(lineage.Standing{InDoubt: true}))
 			}
 			c.members[2].put(t, "writes", "succeed")
@@ -236,7 +237,7 @@ func TestExplicitInitialCheckExitsWithoutARepair(t *testing.T) {
 			c.stop(0)
 			c.start(t, 0)
 			err := c.members[0].CompareFirst(soonCtx(t))
-			NewWithT(t).Expect(errors.Is(err, ErrDiffers) && damage.As(err) == nil).To(BeTrue(), "%v", err)
+			NewWithT(t).Expect(errors.Is(err, errs.ErrDiffers) && damage.As(err) == nil).To(BeTrue(), "%v", err)
 		}
 	})
 }

@@ -10,7 +10,7 @@ import (
 	"quoin.dev/storage/state/membership"
 )
 
-// PromoteMember makes a learner a voter and returns all members. It acts as root. Errors: ErrLearnerNotReady, ErrNotEnoughStarted,
+// PromoteMember makes a learner a voter and returns all members. It acts as root. Errors: errs.ErrLearnerNotReady, errs.ErrNotEnoughStarted,
 // and those of package membership and of Propose.
 func (m *Member) PromoteMember(ctx context.Context, id uint64) (members []membership.Member, err error) {
 	return m.PromoteMemberFor(ctx, Credentials{CommonName: auth.Root}, id)

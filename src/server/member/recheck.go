@@ -10,6 +10,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/state/apply"
@@ -76,7 +77,7 @@ func (m *Member) recheck(ctx context.Context) (decided bool) {
 	defer cancel()
 	defer context.AfterFunc(m.stopper.Context(), cancel)()
 	err := m.checker.Recheck(ctx)
-	if errors.Is(err, ErrDiffers) {
+	if errors.Is(err, errs.ErrDiffers) {
 		m.suspect()
 	}
 	return err == nil || m.ServesKeys() != nil

@@ -7,6 +7,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/errs"
 )
 
 // Only the leader runs the periodic comparison.
@@ -22,7 +23,7 @@ func TestAlarmIsForMembersThatKeepServing(t *testing.T) {
 		w.Expect(healthy.ServesKeys()).To(Succeed())
 
 		noError(t, leader.raiseCorrupt(t.Context(), victim.id))
-		w.Expect(victim.ServesKeys()).To(MatchError(ErrDiffers))
+		w.Expect(victim.ServesKeys()).To(MatchError(errs.ErrDiffers))
 		w.Expect(leader.Alarms()).To(BeEmpty())
 
 		c.putProxyBefore(0, http.StatusNotFound, func(r *http.Request) bool { return r.URL.Path == recheckPath })

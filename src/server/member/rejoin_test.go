@@ -10,6 +10,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
@@ -118,9 +119,9 @@ func TestForgetfulMemberDoesNotElectAStaleOne(t *testing.T) {
 
 			c.launch(t, 1)
 			c.launch(t, 2)
-			w.Eventually(c.members[1].NotFounded, soon).Should(MatchError(And(HavePrefix(ErrRejoining.Error()), ContainSubstring("--force-new-cluster"))))
+			w.Eventually(c.members[1].NotFounded, soon).Should(MatchError(And(HavePrefix(errs.ErrRejoining.Error()), ContainSubstring("--force-new-cluster"))))
 			w.Eventually(func() []error { return c.members[2].Status().PeerProblems }, soon).Should(HaveLen(1))
-			w.Expect(c.members[1].OpenDatabase()).Error().To(MatchError(ErrRejoining))
+			w.Expect(c.members[1].OpenDatabase()).Error().To(MatchError(errs.ErrRejoining))
 			w.Consistently(c.members[2].node.Leader, 3*c.cfgs[2].Raft.ElectionTimeout).Should(BeZero())
 
 			c.launch(t, 0)
@@ -141,7 +142,7 @@ func TestOriginalDirectoriesAreAcceptedUntilAMemberHasRejoined(t *testing.T) {
 		putBack := []func(){c.wipe(t, 1), c.wipe(t, 2)}
 		for i := range putBack {
 			c.launch(t, i+1)
-			w.Eventually(c.members[i+1].NotFounded, soon).Should(MatchError(ErrRejoining))
+			w.Eventually(c.members[i+1].NotFounded, soon).Should(MatchError(errs.ErrRejoining))
 		}
 		c.stop(1)
 		forced := *c.cfgs[1]
@@ -194,7 +195,7 @@ func TestIntactMemberKeepsItsDataFromAForgetfulMajority(t *testing.T) {
 			}
 
 			c.launch(t, 0)
-			w.Eventually(c.members[0].NotFounded, soon).Should(MatchError(And(HavePrefix(ErrDiverged.Error()), ContainSubstring("--force-new-cluster"))))
+			w.Eventually(c.members[0].NotFounded, soon).Should(MatchError(And(HavePrefix(errs.ErrDiverged.Error()), ContainSubstring("--force-new-cluster"))))
 			w.Eventually(func() []error { return c.members[1].Status().PeerProblems }, soon).Should(HaveLen(1))
 			c.members[1].put(t, "new", "history")
 			w.Expect(c.members[0].get(t, "new")).To(BeEmpty())
@@ -367,7 +368,7 @@ func TestEmptiedFirstMemberRejoinsWhenItsPeersComeLate(t *testing.T) {
 		w.Eventually(failed, soon).Should(Receive(MatchError(ErrStartOver)))
 		c.stop(0)
 		c.launch(t, 0)
-		w.Eventually(c.members[0].NotFounded, soon).Should(MatchError(ErrRejoining))
+		w.Eventually(c.members[0].NotFounded, soon).Should(MatchError(errs.ErrRejoining))
 		c.launch(t, 2)
 		expectServes(t, c.members[0], "a", "1")
 		w.Expect(c.members[0].repairs.Status().Found).To(BeEmpty(), "nothing was damaged")

@@ -24,6 +24,7 @@ import (
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/data/datadir"
 	"quoin.dev/server/internal/safety/repair"
 	"quoin.dev/storage/snap"
@@ -175,7 +176,7 @@ func TestRepairWaitsForAHealthyPeer(t *testing.T) {
 		flipDatabase(t, c.cfgs[2])
 		before := fileTimes(t, c.cfgs[2])
 		w.Eventually(c.members[0].Compared(), soon).Should(BeClosed())
-		c.members[0].health.SetDiffers(ErrDiffers)
+		c.members[0].health.SetDiffers(errs.ErrDiffers)
 		w.Expect(datadir.Check(vfs.OS(), c.cfgs[2])).To(HaveField("Repairable.Path", dbOf(c.cfgs[2])))
 
 		r := c.startRepairing(t, 2)

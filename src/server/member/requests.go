@@ -8,6 +8,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/data/watch"
 	"quoin.dev/server/internal/request/proposal"
@@ -45,10 +46,10 @@ func (m *Member) ReadIndex(ctx context.Context) error {
 	return m.reads.Wait(ctx)
 }
 
-// View runs f on the current state. f must not retain it, because a snapshot may replace it. Errors: ErrStopped and those of f.
+// View runs f on the current state. f must not retain it, because a snapshot may replace it. Errors: errs.ErrStopped and those of f.
 func (m *Member) View(f func(*apply.State) error) error { return m.store.View(f) }
 
-// Read is like View, for data that goes to clients. It returns ErrDiffers if the member is found corrupt before or while f runs,
+// Read is like View, for data that goes to clients. It returns errs.ErrDiffers if the member is found corrupt before or while f runs,
 // and the errors of NotFounded.
 func (m *Member) Read(f func(*apply.State) error) error {
 	if err := m.health.Check(health.ServeKeys); err != nil {
@@ -61,7 +62,7 @@ func (m *Member) Read(f func(*apply.State) error) error {
 }
 
 // WaitPhysical waits until a compaction has removed its revisions from the database.
-// Errors: ErrStopped, that of ctx, and the compaction's.
+// Errors: errs.ErrStopped, that of ctx, and the compaction's.
 func (m *Member) WaitPhysical(ctx context.Context, removed <-chan error) error {
 	select {
 	case err := <-removed:
@@ -72,7 +73,7 @@ func (m *Member) WaitPhysical(ctx context.Context, removed <-chan error) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-m.stopper.Done():
-		return ErrStopped
+		return errs.ErrStopped
 	}
 }
 

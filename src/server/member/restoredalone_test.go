@@ -7,6 +7,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/errs"
 	"quoin.dev/storage/state/membership"
 )
 
@@ -34,7 +35,7 @@ func TestEmptiedMemberGivesARestoredOneNoQuorum(t *testing.T) {
 			c.launch(t, 1)
 			c.launch(t, 2)
 			w.Consistently(c.members[1].Ready(), soon).ShouldNot(BeClosed())
-			w.Expect(c.members[2].NotFounded()).To(MatchError(ErrRejoining))
+			w.Expect(c.members[2].NotFounded()).To(MatchError(errs.ErrRejoining))
 		})
 	}
 }
@@ -155,7 +156,7 @@ func TestMajorityThatIsRestoredAgainWaitsForTheLastMember(t *testing.T) {
 		c.launch(t, 0)
 		c.launch(t, 1)
 		w.Consistently(c.members[0].Ready(), soon).ShouldNot(BeClosed(), "it would serve without an acknowledged write")
-		w.Expect(c.members[1].NotFounded()).To(MatchError(ErrRejoining))
+		w.Expect(c.members[1].NotFounded()).To(MatchError(errs.ErrRejoining))
 
 		restoreAgain(2)
 		c.start(t, 2)

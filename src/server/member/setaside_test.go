@@ -12,6 +12,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/data/datadir"
 	"quoin.dev/server/internal/safety/standing"
 )
@@ -107,7 +108,7 @@ func TestInterruptedInstallationSetsOutvotedDataAside(t *testing.T) {
 			c.leaveBehind(t, 0)
 			NewWithT(t).Eventually(crashed, soon).Should(Receive(MatchError(HaveSuffix(": the power has failed"))))
 			c.stop(0)
-			NewWithT(t).Expect(startError(t, c.cfgs[0])).To(MatchError(ErrDiffers))
+			NewWithT(t).Expect(startError(t, c.cfgs[0])).To(MatchError(errs.ErrDiffers))
 			expectAside(t, c.cfgs[0], "value-is-wrong")
 		})
 	}

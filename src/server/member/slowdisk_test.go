@@ -14,6 +14,7 @@ import (
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/data/lineage"
 	"quoin.dev/server/internal/request/redirect"
 )
@@ -123,7 +124,7 @@ func TestFrozenMemberServes(t *testing.T) {
 			flushed, _ := database.Durable()
 			w.Expect(flushed).To(BeNumerically("<=", synced))
 			w.Expect(frozen.lastSnapshot()).To(BeNumerically("<=", synced))
-			w.Expect(frozen.reasons()).To(Equal([]error{ErrDiskStalled}))
+			w.Expect(frozen.reasons()).To(Equal([]error{health.ErrDiskStalled}))
 			w.Expect(frozen.Redirects().Check(redirect.CurrentData)).To(Equal(redirect.None))
 			w.Expect(frozen.Probe(t.Context(), time.Second)).To(Succeed())
 			w.Expect(frozen.node.DiskLag(time.Now()).Entries).To(BeNumerically(">=", 1000))

@@ -12,6 +12,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/storage/state/apply"
 )
 
@@ -126,6 +127,6 @@ func TestTooLargeRequestRaisesNoAlarm(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		cfg := singleConfig(t)
 		cfg.Storage.QuotaBytes = smallQuota
-		NewWithT(t).Expect(startReady(t, cfg).do(t, putOf("k", config.DefaultMaxRequestBytes))).To(MatchError(ErrRequestTooLarge))
+		NewWithT(t).Expect(startReady(t, cfg).do(t, putOf("k", config.DefaultMaxRequestBytes))).To(MatchError(proposal.ErrRequestTooLarge))
 	})
 }

@@ -103,7 +103,7 @@ func (m *Member) Condition() string {
 	return "no leader"
 }
 
-// Revision returns the current revision. Error: ErrStopped.
+// Revision returns the current revision. Error: errs.ErrStopped.
 func (m *Member) Revision() (now int64, err error) { return m.store.Revision() }
 
 // RaftStatus returns raft's own status, for diagnosis.

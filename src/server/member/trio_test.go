@@ -12,6 +12,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/errs"
 )
 
 func TestThreeMembersReplicateWrites(t *testing.T) {
@@ -117,7 +118,7 @@ func TestWithoutAQuorum(t *testing.T) {
 		defer cancel()
 		w.Expect(m.ReadIndex(ctx)).To(MatchError(context.DeadlineExceeded))
 		w.Expect(m.Status().Leader).To(BeZero())
-		w.Expect(m.leadership.TimeoutError(time.Now())).To(MatchError(ErrTimeout))
+		w.Expect(m.leadership.TimeoutError(time.Now())).To(MatchError(errs.ErrTimeout))
 		w.Expect(m.topology.QuorumConnected(time.Now())).To(BeFalse())
 		c.start(t, 1)
 		m.put(t, "a", "2")

@@ -108,7 +108,7 @@ func (m *Member) wireStore(o Options) error {
 	return nil
 }
 
-// awaitApplied waits until the entry at index is applied. Errors: ErrStopped and that of ctx.
+// awaitApplied waits until the entry at index is applied. Errors: errs.ErrStopped and that of ctx.
 func (m *Member) awaitApplied(ctx context.Context, index uint64) error {
 	done := make(chan struct{})
 	cancel := m.store.Applied.After(index, func() { close(done) })

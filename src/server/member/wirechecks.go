@@ -10,6 +10,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/consensus/peerhttp"
@@ -130,7 +131,7 @@ func (m *Member) stateAt(ctx context.Context, index uint64) (apply.Digest, error
 		return apply.Digest{}, err
 	}
 	if m.abstains() {
-		return apply.Digest{}, ErrDiffers
+		return apply.Digest{}, errs.ErrDiffers
 	}
 	return m.store.DigestAt(index)
 }

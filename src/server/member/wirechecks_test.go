@@ -14,6 +14,7 @@ import (
 	"quoin.dev/api/leasepb"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/errs"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
 	"quoin.dev/storage/state/apply"
@@ -75,10 +76,10 @@ func TestStateIsComparedAtStartup(t *testing.T) {
 		}{
 			{func(rows schema.Writer) {
 				schema.PutUser(rows, &authpb.User{Name: []byte("alice"), Roles: []string{"root"}})
-			}, ErrDiffers},
-			{func(rows schema.Writer) { schema.DeleteLease(rows, 7) }, ErrDiffers},
-			{func(rows schema.Writer) { schema.PutMember(rows, moved) }, ErrDiffers},
-			{func(rows schema.Writer) { schema.PutAlarm(rows, alarm) }, ErrDiffers},
+			}, errs.ErrDiffers},
+			{func(rows schema.Writer) { schema.DeleteLease(rows, 7) }, errs.ErrDiffers},
+			{func(rows schema.Writer) { schema.PutMember(rows, moved) }, errs.ErrDiffers},
+			{func(rows schema.Writer) { schema.PutAlarm(rows, alarm) }, errs.ErrDiffers},
 			{harmless, nil},
 		} {
 			c.stop(i)
@@ -118,7 +119,7 @@ func TestStateIsComparedPeriodically(t *testing.T) {
 		w.Expect(m.View(func(s *apply.State) error { return s.Auth.AddRole("only here") })).To(Succeed())
 		m.store.UnlockApply()
 		w.Eventually(func() []string { return leader.alarmNames(t) }, soon).Should(Equal([]string{fmt.Sprintf("%x CORRUPT", m.id)}))
-		w.Eventually(m.Trusted, soon).Should(MatchError(ErrDiffers))
+		w.Eventually(m.Trusted, soon).Should(MatchError(errs.ErrDiffers))
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/data/lineage"
 	"quoin.dev/server/internal/safety/standing"
 	"quoin.dev/storage/mvcc"
@@ -97,7 +98,7 @@ func (m *Member) onInstalled() {
 func (m *Member) unlessAbstaining(hash func(revision int64) (mvcc.HashKV, error)) func(int64) (mvcc.HashKV, error) {
 	return func(revision int64) (mvcc.HashKV, error) {
 		if m.abstains() {
-			return mvcc.HashKV{}, ErrDiffers
+			return mvcc.HashKV{}, errs.ErrDiffers
 		}
 		return hash(revision)
 	}

@@ -10,6 +10,11 @@ import (
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/pkg/damage"
 
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/cluster/clusterversion"
+	"quoin.dev/server/internal/cluster/reconfig"
+	"quoin.dev/server/internal/consensus/leadership"
+	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/server/member"
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/state/apply"
@@ -32,15 +37,15 @@ var wireErrors = []struct{ from, to error }{
 	{membership.ErrNotLearner, rpctypes.ErrGRPCMemberNotLearner},
 	{membership.ErrTooManyLearners, rpctypes.ErrGRPCTooManyLearners},
 	{membership.ErrLastVoter, notEnoughStarted},
-	{member.ErrNotEnoughStarted, notEnoughStarted},
-	{member.ErrUnhealthy, rpctypes.ErrGRPCUnhealthy},
-	{member.ErrLearnerNotReady, rpctypes.ErrGRPCLearnerNotReady},
-	{member.ErrNotLeader, rpctypes.ErrGRPCNotLeader},
-	{member.ErrBadTransferee, rpctypes.ErrGRPCBadLeaderTransferee},
-	{member.ErrDowngradeFormat, rpctypes.ErrGRPCWrongDowngradeVersionFormat},
-	{member.ErrDowngradeTarget, rpctypes.ErrGRPCInvalidDowngradeTargetVersion},
-	{member.ErrDowngradeRuns, rpctypes.ErrGRPCDowngradeInProcess},
-	{member.ErrNoClusterVersion, rpctypes.ErrGRPCClusterVersionUnavailable},
+	{errs.ErrNotEnoughStarted, notEnoughStarted},
+	{reconfig.ErrUnhealthy, rpctypes.ErrGRPCUnhealthy},
+	{errs.ErrLearnerNotReady, rpctypes.ErrGRPCLearnerNotReady},
+	{errs.ErrNotLeader, rpctypes.ErrGRPCNotLeader},
+	{leadership.ErrBadTransferee, rpctypes.ErrGRPCBadLeaderTransferee},
+	{clusterversion.ErrDowngradeFormat, rpctypes.ErrGRPCWrongDowngradeVersionFormat},
+	{clusterversion.ErrDowngradeTarget, rpctypes.ErrGRPCInvalidDowngradeTargetVersion},
+	{clusterversion.ErrDowngradeRuns, rpctypes.ErrGRPCDowngradeInProcess},
+	{clusterversion.ErrNoClusterVersion, rpctypes.ErrGRPCClusterVersionUnavailable},
 	{lease.ErrNotFound, rpctypes.ErrGRPCLeaseNotFound},
 	{lease.ErrExists, rpctypes.ErrGRPCLeaseExist},
 	{lease.ErrTTLTooLarge, rpctypes.ErrGRPCLeaseTTLTooLarge},
@@ -62,25 +67,25 @@ var wireErrors = []struct{ from, to error }{
 	{auth.ErrInvalidAuthMgmt, rpctypes.ErrGRPCInvalidAuthMgmt},
 	{auth.ErrAuthOldRevision, rpctypes.ErrGRPCAuthOldRevision},
 	{auth.ErrNameTooLong, status.Error(codes.InvalidArgument, auth.ErrNameTooLong.Error())},
-	{member.ErrRequestTooLarge, rpctypes.ErrGRPCRequestTooLarge},
-	{member.ErrTimeout, rpctypes.ErrGRPCTimeout},
-	{member.ErrTimeoutLeaderFail, rpctypes.ErrGRPCTimeoutDueToLeaderFail},
-	{member.ErrTimeoutConnectionLost, rpctypes.ErrGRPCTimeoutDueToConnectionLost},
-	{member.ErrStopped, rpctypes.ErrGRPCStopped},
+	{proposal.ErrRequestTooLarge, rpctypes.ErrGRPCRequestTooLarge},
+	{errs.ErrTimeout, rpctypes.ErrGRPCTimeout},
+	{errs.ErrTimeoutLeaderFail, rpctypes.ErrGRPCTimeoutDueToLeaderFail},
+	{errs.ErrTimeoutConnectionLost, rpctypes.ErrGRPCTimeoutDueToConnectionLost},
+	{errs.ErrStopped, rpctypes.ErrGRPCStopped},
 	// The published API gives this one no code of its own, and clients match the text.
-	{member.ErrTooManyRequests, status.Error(codes.Unknown, "etcdserver: too many requests")},
+	{errs.ErrTooManyRequests, status.Error(codes.Unknown, "etcdserver: too many requests")},
 	// Unavailable makes clients retry on another member. The published API has no error for this.
-	{member.ErrDiffers, status.Error(codes.Unavailable, member.ErrDiffers.Error())},
+	{errs.ErrDiffers, status.Error(codes.Unavailable, errs.ErrDiffers.Error())},
 	{context.Canceled, status.Error(codes.Canceled, "context canceled")},
 	{context.DeadlineExceeded, status.Error(codes.DeadlineExceeded, "context deadline exceeded")},
 }
 
 // notEnoughStarted is returned with code Unknown, although the published API declares another code.
-var notEnoughStarted = status.Error(codes.Unknown, member.ErrNotEnoughStarted.Error())
+var notEnoughStarted = status.Error(codes.Unknown, errs.ErrNotEnoughStarted.Error())
 
 // errDamaged hides the finding, which names a file. Clients repeat a read on another member. A write may have been committed, so this
 // must not be one of the errors that they take for a rejection.
-var errDamaged = status.Error(codes.Unavailable, member.ErrDamaged.Error())
+var errDamaged = status.Error(codes.Unavailable, errs.ErrDamaged.Error())
 
 // errOutvoted is like errDamaged.
 var errOutvoted = status.Error(codes.Unavailable, member.ErrOutvoted.Error())
@@ -97,7 +102,7 @@ func toWire(err error) error {
 	if found != nil && found.Kind == damage.Outvoted || errors.Is(err, member.ErrOutvoted) {
 		return errOutvoted
 	}
-	if found != nil || errors.Is(err, member.ErrDamaged) {
+	if found != nil || errors.Is(err, errs.ErrDamaged) {
 		return errDamaged
 	}
 	for _, w := range wireErrors {
@@ -105,7 +110,7 @@ func toWire(err error) error {
 			return w.to
 		}
 	}
-	for _, condition := range []error{member.ErrUnconfirmed, member.ErrRejoining, member.ErrDiverged, member.ErrOtherCluster} {
+	for _, condition := range []error{errs.ErrUnconfirmed, errs.ErrRejoining, errs.ErrDiverged, errs.ErrOtherCluster} {
 		if errors.Is(err, condition) { // its text has the next step
 			return status.Error(codes.Unavailable, err.Error())
 		}

@@ -13,6 +13,8 @@ import (
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/pkg/damage"
 
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/request/proposal"
 	"quoin.dev/server/member"
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/state/apply"
@@ -53,12 +55,12 @@ func TestErrorsLeaveAsPublished(t *testing.T) {
 		{auth.ErrInvalidAuthToken, codes.Unauthenticated, "etcdserver: invalid auth token"},
 		{auth.ErrInvalidAuthMgmt, codes.InvalidArgument, "etcdserver: invalid auth management"},
 		{auth.ErrAuthOldRevision, codes.InvalidArgument, "etcdserver: revision of auth store is old"},
-		{member.ErrRequestTooLarge, codes.InvalidArgument, "etcdserver: request is too large"},
-		{member.ErrTooManyRequests, codes.Unknown, "etcdserver: too many requests"},
-		{member.ErrStopped, codes.Unavailable, "etcdserver: server stopped"},
-		{member.ErrTimeout, codes.Unavailable, "etcdserver: request timed out"},
-		{member.ErrTimeoutLeaderFail, codes.Unavailable, "etcdserver: request timed out, possibly due to previous leader failure"},
-		{member.ErrTimeoutConnectionLost, codes.Unavailable, "etcdserver: request timed out, possibly due to connection lost"},
+		{proposal.ErrRequestTooLarge, codes.InvalidArgument, "etcdserver: request is too large"},
+		{errs.ErrTooManyRequests, codes.Unknown, "etcdserver: too many requests"},
+		{errs.ErrStopped, codes.Unavailable, "etcdserver: server stopped"},
+		{errs.ErrTimeout, codes.Unavailable, "etcdserver: request timed out"},
+		{errs.ErrTimeoutLeaderFail, codes.Unavailable, "etcdserver: request timed out, possibly due to previous leader failure"},
+		{errs.ErrTimeoutConnectionLost, codes.Unavailable, "etcdserver: request timed out, possibly due to connection lost"},
 		{context.Canceled, codes.Canceled, "context canceled"},
 		{context.DeadlineExceeded, codes.DeadlineExceeded, "context deadline exceeded"},
 		{rpctypes.ErrGRPCNotSupportedForLearner, codes.FailedPrecondition, "etcdserver: rpc not supported for learner"},
@@ -83,11 +85,11 @@ func TestConditionsOfAMemberLetClientsRetryElsewhere(t *testing.T) {
 	w := NewWithT(t)
 	for cause, want := range map[error]error{
 		member.ErrOutvoted: errOutvoted, damage.Errorf(damage.Outvoted, "in a file"): errOutvoted,
-		member.ErrDamaged: errDamaged, damage.Errorf(damage.WAL, "in a file"): errDamaged,
+		errs.ErrDamaged: errDamaged, damage.Errorf(damage.WAL, "in a file"): errDamaged,
 	} {
 		w.Expect(toWire(fmt.Errorf("range: %w", cause))).To(MatchError(want), "%v", cause)
 	}
-	for _, condition := range []error{member.ErrUnconfirmed, member.ErrRejoining, member.ErrDiverged, member.ErrOtherCluster} {
+	for _, condition := range []error{errs.ErrUnconfirmed, errs.ErrRejoining, errs.ErrDiverged, errs.ErrOtherCluster} {
 		err := fmt.Errorf("%w; the next step", condition)
 		w.Expect(toWire(err)).To(MatchError(status.Error(codes.Unavailable, err.Error())))
 	}

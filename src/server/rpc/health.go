@@ -9,6 +9,7 @@ import (
 
 	"quoin.dev/api/rpctypes"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/server/member"
 )
 
@@ -35,7 +36,7 @@ func newHealth(m *member.Member) healthServer {
 	reasons, changed := m.Health()
 	h.SetServingStatus("", servingStatus(reasons))
 	go func() {
-		for !slices.Contains(reasons, member.ErrStopped) {
+		for !slices.Contains(reasons, errs.ErrStopped) {
 			<-changed
 			reasons, changed = m.Health()
 			h.SetServingStatus("", servingStatus(reasons))

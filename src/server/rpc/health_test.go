@@ -11,12 +11,12 @@ import (
 
 	"quoin.dev/api/rpctypes"
 
-	"quoin.dev/server/member"
+	"quoin.dev/server/errs"
 )
 
 func TestOnlyTheQuorumCheckNeedsAQuorum(t *testing.T) {
 	w := NewWithT(t)
-	h := healthServer{health.NewServer(), func(context.Context) error { return member.ErrTimeout }}
+	h := healthServer{health.NewServer(), func(context.Context) error { return errs.ErrTimeout }}
 	quorum, serving := &healthpb.HealthCheckRequest{Service: rpctypes.QuorumHealthService}, HaveField("Status", healthpb.HealthCheckResponse_SERVING)
 	w.Expect(h.Check(t.Context(), &healthpb.HealthCheckRequest{})).To(serving)
 	w.Expect(h.Check(t.Context(), quorum)).Error().To(MatchError(rpctypes.ErrGRPCTimeout))

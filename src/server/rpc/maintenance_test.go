@@ -23,6 +23,8 @@ import (
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/api/usagepb"
 
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/data/snapshotter"
 	"quoin.dev/server/member"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
@@ -135,7 +137,7 @@ func TestMemberThatNeverHadALeaderReportsItAndHasNoSnapshot(t *testing.T) {
 		w.Expect(maintenance.Status(t.Context(), &pb.StatusRequest{})).To(HaveField("Errors", ContainElement("etcdserver: no leader")))
 		stream, err := maintenance.Snapshot(t.Context(), &pb.SnapshotRequest{})
 		w.Expect(err).NotTo(HaveOccurred())
-		w.Expect(stream.Recv()).Error().To(MatchError(status.Error(codes.Unavailable, member.ErrNoData.Error())))
+		w.Expect(stream.Recv()).Error().To(MatchError(status.Error(codes.Unavailable, snapshotter.ErrNoData.Error())))
 	})
 }
 
@@ -173,7 +175,7 @@ func TestMaintenanceReportsSuccessAndFailure(t *testing.T) {
 			return repairs{acknowledge: func() ([]string, error) { return dirs, err }}.Acknowledge(ctx, nil)
 		}
 		w.Expect(acknowledge([]string{"outvoted"}, nil)).To(HaveField("Directories", ConsistOf("outvoted")))
-		w.Expect(acknowledge(nil, member.ErrStopped)).Error().To(MatchError(rpctypes.ErrGRPCStopped))
+		w.Expect(acknowledge(nil, errs.ErrStopped)).Error().To(MatchError(rpctypes.ErrGRPCStopped))
 	})
 }
 

@@ -12,6 +12,8 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/data/snapshotter"
 	"quoin.dev/server/member"
 )
 
@@ -28,7 +30,7 @@ func (s *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerSt
 		return status.Error(codes.ResourceExhausted, member.ErrTooManySnapshots.Error())
 	}
 	db, err := s.m.OpenDatabase()
-	if errors.Is(err, member.ErrNoData) || errors.Is(err, member.ErrRejoining) {
+	if errors.Is(err, snapshotter.ErrNoData) || errors.Is(err, errs.ErrRejoining) {
 		return status.Error(codes.Unavailable, err.Error()) // clients retry, on another member if they know one
 	}
 	if err != nil {

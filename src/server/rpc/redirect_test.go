@@ -54,7 +54,7 @@ func fromEtcdClient(ctx context.Context, pairs ...string) context.Context {
 
 // fakeMember has a leader and has started, until a test changes that.
 type fakeMember struct {
-	leadership
+	fakeLeadership
 	learner atomic.Bool
 	started chan struct{} // nil if it has
 }

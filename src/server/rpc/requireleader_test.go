@@ -23,27 +23,27 @@ type bareStream struct {
 
 func (s bareStream) Context() context.Context { return s.ctx }
 
-// leadership is what a leaderGuard sees of its member.
-type leadership struct {
+// fakeLeadership is what a leaderGuard sees of its member.
+type fakeLeadership struct {
 	mu    sync.Mutex // guards what follows
 	lost  time.Time
 	ended chan struct{}
 }
 
-func (l *leadership) lose() {
+func (l *fakeLeadership) lose() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lost, l.ended = time.Now(), make(chan struct{})
 }
 
-func (l *leadership) elect() {
+func (l *fakeLeadership) elect() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lost = time.Time{}
 	close(l.ended)
 }
 
-func (l *leadership) get() (time.Time, <-chan struct{}) {
+func (l *fakeLeadership) get() (time.Time, <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.lost, l.ended
@@ -51,7 +51,7 @@ func (l *leadership) get() (time.Time, <-chan struct{}) {
 
 // guardedMember is a leaderGuard of a member without a leader, and calls through it.
 type guardedMember struct {
-	leadership
+	fakeLeadership
 	leaderGuard
 	ended chan error // of the streams
 }

@@ -15,8 +15,8 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/limits/budget"
-	"quoin.dev/server/member"
 	"quoin.dev/storage/state/apply"
 )
 
@@ -72,7 +72,7 @@ func TestOnlyALargeEstimateNeedsAQuorum(t *testing.T) {
 		}
 		s.loseQuorum(t)
 		w.Expect(prepare("small")).To(Succeed())
-		w.Expect(prepare("large")).To(MatchError(member.ErrTimeout))
+		w.Expect(prepare("large")).To(MatchError(errs.ErrTimeout))
 	})
 }
 

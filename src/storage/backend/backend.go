@@ -235,10 +235,6 @@ func (b *Backend) load() error {
 	return nil
 }
 
-// Sealed reports whether the file had checksums when it was opened. It has none after etcd or an older quoin has written to it, so
-// Open could verify only its structure.
-func (b *Backend) Sealed() bool { return b.sealed }
-
 // Err returns the fatal error that stopped the backend, or nil.
 func (b *Backend) Err() error {
 	b.mu.RLock()

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/pkg/sleep"
 )
 
 // The fault follows the warmup. The measured time starts after the grace period.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/quoin/internal/sleep"
+	"quoin.dev/pkg/sleep"
 )
 
 func grantLease(s *site, i int) {

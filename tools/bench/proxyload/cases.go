@@ -18,8 +18,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/pkg/vtcodec"
-	"quoin.dev/quoin/internal/sleep"
 	"quoin.dev/quoin/robustness/greedy"
 )
 

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/e2e/interop/lab"
-	"quoin.dev/quoin/internal/sleep"
 )
 
 const (

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/e2e/interop/lab"
 	"quoin.dev/quoin/internal/launch"
-	"quoin.dev/quoin/internal/sleep"
 )
 
 // operation is a value of the operator axis. It starts during the fault, and may end after it.

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/e2e/interop/lab"
 	"quoin.dev/quoin/internal/link"
-	"quoin.dev/quoin/internal/sleep"
 )
 
 const probeInterval = time.Second

@@ -9,8 +9,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/internal/cgroup"
-	"quoin.dev/quoin/internal/sleep"
 )
 
 var throttledRestart = &fault{

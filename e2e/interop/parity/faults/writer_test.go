@@ -8,9 +8,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/parity/faults/workload"
-	"quoin.dev/quoin/internal/sleep"
 )
 
 const (

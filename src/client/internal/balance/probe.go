@@ -12,7 +12,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
-	"quoin.dev/client/internal/sleep"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/pkg/vtcodec"
 )
 

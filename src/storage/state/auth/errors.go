@@ -30,6 +30,4 @@ var (
 	ErrNameTooLong = errors.New("auth: name is longer than 32768 bytes")
 	// ErrAuthOldRevision: users or roles have changed since the credentials were made.
 	ErrAuthOldRevision = errors.New("auth: revision in header is old")
-	// Deprecated: ErrTooManyPasswords is never returned, since logins wait.
-	ErrTooManyPasswords = errors.New("auth: too many passwords are being checked")
 )

@@ -115,26 +115,6 @@ func (c *Cluster) Removed() []uint64 {
 	return sortedKeys(c.removed)
 }
 
-// PeerURLs lists the peer URLs of all members, sorted.
-func (c *Cluster) PeerURLs() []string {
-	var urls []string
-	for _, m := range c.Members() {
-		urls = append(urls, m.PeerURLs...)
-	}
-	slices.Sort(urls)
-	return urls
-}
-
-// ClientURLs lists the client URLs of all members, sorted.
-func (c *Cluster) ClientURLs() []string {
-	var urls []string
-	for _, m := range c.Members() {
-		urls = append(urls, m.ClientURLs...)
-	}
-	slices.Sort(urls)
-	return urls
-}
-
 // String lists names and ids, for logs.
 func (c *Cluster) String() string {
 	parts := []string{}

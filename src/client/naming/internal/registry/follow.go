@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/api/rpctypes"
-	"quoin.dev/client/internal/sleep"
+	"quoin.dev/pkg/sleep"
 
 	"quoin.dev/client"
 )

@@ -5,7 +5,6 @@ package health
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -15,9 +14,6 @@ import (
 
 	"quoin.dev/server/errs"
 )
-
-// ErrDamaged means that the member found damage in its files, and is about to stop.
-var ErrDamaged = errors.New("etcdserver: this member found disk damage and is stopping; use another endpoint")
 
 // State holds the conditions of one member. Reading takes no lock.
 type State struct {
@@ -117,7 +113,7 @@ func (h *State) SetDiffers(reason error) {
 }
 
 // SetDamaged starts the condition Damaged, which lasts until the member stops.
-func (h *State) SetDamaged() { h.Set(Damaged, ErrDamaged) }
+func (h *State) SetDamaged() { h.Set(Damaged, errs.ErrDamaged) }
 
 // Check returns why the member may not take an action, or nil.
 func (h *State) Check(a Action) error { return h.current.Load().check(a) }

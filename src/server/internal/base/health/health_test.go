@@ -9,6 +9,8 @@ import (
 	. "github.com/onsi/gomega"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
+
+	"quoin.dev/server/errs"
 )
 
 func TestConditionsStartAndEndSeparately(t *testing.T) {
@@ -62,7 +64,7 @@ func TestStreamOutlastsHarmlessConditionsUntilItIsCanceled(t *testing.T) {
 		h.Set(DiskHung, ErrDiskStalled)
 		h.SetDamaged()
 		synctest.Wait()
-		w.Expect(context.Cause(stream)).To(MatchError(ErrDamaged))
+		w.Expect(context.Cause(stream)).To(MatchError(errs.ErrDamaged))
 	})
 }
 

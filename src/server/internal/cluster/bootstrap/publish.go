@@ -59,7 +59,7 @@ func (p *Publisher) Run(ready chan<- struct{}) {
 			close(ready)
 			return
 		}
-		wait, replaying := publishRetryInterval, try < replayRetries && errors.Is(err, proposal.ErrTooManyRequests)
+		wait, replaying := publishRetryInterval, try < replayRetries && errors.Is(err, errs.ErrTooManyRequests)
 		if replaying {
 			wait = replayRetryInterval
 		}

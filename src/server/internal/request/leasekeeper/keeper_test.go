@@ -15,7 +15,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/leasepb"
 
-	"quoin.dev/server/internal/base/health"
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/storage/state/lease"
 )
@@ -28,7 +28,7 @@ func TestLeaderListsLeasesByDeadline(t *testing.T) {
 		w.Expect(list, err).To(Equal([]lease.Lease{{ID: 8, TTL: 60}, {ID: testLease, TTL: 600}}))
 		f.Health.SetDamaged()
 		list, _, err = f.List()
-		w.Expect(err).To(MatchError(health.ErrDamaged))
+		w.Expect(err).To(MatchError(errs.ErrDamaged))
 		w.Expect(list).To(BeEmpty())
 	})
 }

@@ -20,11 +20,11 @@ const (
 	urgentFactor     = 2
 )
 
-// Variants of ErrTooManyRequests. They have the same text and differ only in their metric label.
+// Variants of errs.ErrTooManyRequests. They have the same text and differ only in their metric label.
 var (
-	errLag      = fmt.Errorf("%w", ErrTooManyRequests) // too many entries are committed but not applied
-	errInFlight = fmt.Errorf("%w", ErrTooManyRequests)
-	errQueue    = fmt.Errorf("%w", ErrTooManyRequests) // too many proposals wait for a leader
+	errLag      = fmt.Errorf("%w", errs.ErrTooManyRequests) // too many entries are committed but not applied
+	errInFlight = fmt.Errorf("%w", errs.ErrTooManyRequests)
+	errQueue    = fmt.Errorf("%w", errs.ErrTooManyRequests) // too many proposals wait for a leader
 )
 
 // rejections maps admission errors to metric labels.

@@ -30,11 +30,8 @@ import (
 	"quoin.dev/storage/state/membership"
 )
 
-// Errors of a request that was not admitted. It has had no effect.
-var (
-	ErrRequestTooLarge = errors.New("etcdserver: request is too large")
-	ErrTooManyRequests = errors.New("etcdserver: too many requests")
-)
+// ErrRequestTooLarge rejects a request before it enters the log.
+var ErrRequestTooLarge = errors.New("etcdserver: request is too large")
 
 // AnyTerm is the term of a request that any leader may append.
 const AnyTerm = 0

@@ -133,24 +133,24 @@ func TestRejectedRequestLeavesNothingBehind(t *testing.T) {
 		want  error
 		label string // of the metric, if it is counted
 	}{
-		"raft's queue is full": {func(_ *Proposer, r *recordingRaft) { r.refusal = failure }, ErrTooManyRequests, "queue"},
+		"raft's queue is full": {func(_ *Proposer, r *recordingRaft) { r.refusal = failure }, errs.ErrTooManyRequests, "queue"},
 		"too many in flight": {func(p *Proposer, _ *recordingRaft) {
 			for id := uint64(1); p.waits.add(id, farAway(), 1, false) != nil; id++ {
 			}
-		}, ErrTooManyRequests, "in_flight"},
+		}, errs.ErrTooManyRequests, "in_flight"},
 		"the disk stays behind": {func(p *Proposer, _ *recordingRaft) {
 			p.AwaitDisk = func(context.Context, int64) error { return failure }
 		}, errs.ErrTimeout, ""},
 		"too many wait for space": {func(p *Proposer, _ *recordingRaft) {
 			mustWait(p, func(context.Context) error { return space.ErrTooManyWaiting })
-		}, ErrTooManyRequests, "in_flight"},
+		}, errs.ErrTooManyRequests, "in_flight"},
 		"space does not come": {func(p *Proposer, _ *recordingRaft) {
 			mustWait(p, func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
 		}, errs.ErrTimeout, ""},
-		"the data is damaged": {func(p *Proposer, _ *recordingRaft) { p.Health.SetDamaged() }, health.ErrDamaged, ""},
+		"the data is damaged": {func(p *Proposer, _ *recordingRaft) { p.Health.SetDamaged() }, errs.ErrDamaged, ""},
 		"the applier lags": {func(p *Proposer, r *recordingRaft) {
 			r.commit = uint64(p.Config.Limits.MaxApplyLag) + 1
-		}, ErrTooManyRequests, "apply_lag"},
+		}, errs.ErrTooManyRequests, "apply_lag"},
 		"too large": {func(p *Proposer, _ *recordingRaft) { p.Config.Limits.MaxRequestBytes = 1 }, ErrRequestTooLarge, "too_large"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -177,7 +177,7 @@ func TestRejectedRequestLeavesNothingBehind(t *testing.T) {
 func TestMembershipChangeThatRaftRefusesFails(t *testing.T) {
 	p, node := newProposer()
 	node.refusal = errors.New("queue is full")
-	NewWithT(t).Expect(p.ChangeMembers(t.Context(), membership.RemoveChange(2))).Error().To(MatchError(ErrTooManyRequests))
+	NewWithT(t).Expect(p.ChangeMembers(t.Context(), membership.RemoveChange(2))).Error().To(MatchError(errs.ErrTooManyRequests))
 }
 
 func TestRequestOfExactlyTheSizeLimitIsAdmitted(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base"
-	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/base/stats"
 	"quoin.dev/server/internal/consensus/raftnode"
 	"quoin.dev/storage/backend"
@@ -75,6 +75,6 @@ func TestKeysAreWithheldIfDamageIsFoundWhileARequestIsInFlight(t *testing.T) {
 		node.proposed <- proposal
 		applyNext(p, node, o)
 	}()
-	w.Expect(p.Propose(DeferReads(t.Context()), &pb.InternalRaftRequest{Txn: &pb.TxnRequest{}})).Error().To(MatchError(health.ErrDamaged))
+	w.Expect(p.Propose(DeferReads(t.Context()), &pb.InternalRaftRequest{Txn: &pb.TxnRequest{}})).Error().To(MatchError(errs.ErrDamaged))
 	w.Expect(use).To(PanicWith(ContainSubstring("released pin")))
 }

@@ -18,9 +18,6 @@ import (
 	"quoin.dev/storage/state/apply"
 )
 
-// ErrUnconfirmed means that the comparison at startup has found no majority for or against this member's data yet.
-var ErrUnconfirmed = errors.New("etcdserver: this member's data is not confirmed by a majority")
-
 // Pauses between two rounds of the comparison at startup. Usually a peer has only not reached the revision yet.
 const (
 	firstPause   = 20 * time.Millisecond
@@ -175,7 +172,7 @@ func (c *Checker) nextRevision(last int64, v *comparison) (int64, error) {
 
 func (c *Checker) undecided(disputed bool, format string, args ...any) {
 	if c.h.Undecided != nil {
-		c.h.Undecided(fmt.Errorf("%w: %s", ErrUnconfirmed, fmt.Sprintf(format, args...)), disputed)
+		c.h.Undecided(fmt.Errorf("%w: %s", errs.ErrUnconfirmed, fmt.Sprintf(format, args...)), disputed)
 	}
 }
 

@@ -82,7 +82,7 @@ func TestInitial(t *testing.T) {
 					g.Expect(err).To(MatchError(c.want))
 				}
 				if c.want == undecided {
-					g.Expect(reason).To(MatchError(ErrUnconfirmed))
+					g.Expect(reason).To(MatchError(errs.ErrUnconfirmed))
 				} else {
 					g.Expect(time.Since(w.begun)).To(BeNumerically("~", c.took, 3*longestPause))
 				}

@@ -10,17 +10,12 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base/health"
 	"quoin.dev/storage/state/membership"
 )
 
-// Reasons why this member serves no keys. Their texts, and those of the notes below, must stay: quoinctl matches them.
-var (
-	ErrRejoining = errors.New("etcdserver: this member lost its data and does not vote until it has caught up")
-	ErrDiverged  = errors.New("etcdserver: this member's history differs from its peers'")
-)
-
-// Notes about peers. They do not make this member unhealthy.
+// Notes about peers. They do not make this member unhealthy. Their texts must stay, because quoinctl matches them.
 var (
 	errPeerDiverged  = errors.New("etcdserver: a peer has a different history")
 	errPeerRejoining = errors.New("etcdserver: a peer lost its data and does not vote")
@@ -89,12 +84,12 @@ func (f *Fence) condition(members []membership.Member) (c condition) {
 			"(or restart it with --force-new-cluster). "+
 			"If a restore is in progress, restore all members from the same snapshot. "+
 			"If the other members have the correct data, move the directory %q aside and restart this member, without restoring it",
-			ErrDiverged, strings.Join(diverged, "; "), f.options.DataDir)
+			errs.ErrDiverged, strings.Join(diverged, "; "), f.options.DataDir)
 	case f.state.Rejoining:
-		c.kind, c.refusal = health.Rejoining, fmt.Errorf("%w: %v. %s", ErrRejoining, f.cause(), f.describeRejoin())
+		c.kind, c.refusal = health.Rejoining, fmt.Errorf("%w: %v. %s", errs.ErrRejoining, f.cause(), f.describeRejoin())
 	case f.state.Resuming():
 		c.kind, c.refusal = health.Resuming, fmt.Errorf("%w: it elects only a member that has raft index %d. %s",
-			ErrRejoining, f.state.Directory.Resumed.Floor.Index, noQuorumAdvice)
+			errs.ErrRejoining, f.state.Directory.Resumed.Floor.Index, noQuorumAdvice)
 	case len(diverged) > 0:
 		c.notes = append(c.notes, fmt.Errorf("%w: %s. That peer is excluded from the cluster and may hold the only copy of its data. "+
 			"To keep that data, stop all members and run `quoinutl recover` on the peer's data directory "+

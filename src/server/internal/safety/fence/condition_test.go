@@ -9,6 +9,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/data/lineage"
 	"quoin.dev/storage/state/membership"
@@ -113,7 +114,7 @@ func TestLastingConditionIsLoggedOnceAMinute(t *testing.T) {
 			return m.logged()
 		}
 		healthy := condition{kind: health.Diverged}
-		rejoining := condition{kind: health.Rejoining, refusal: ErrRejoining}
+		rejoining := condition{kind: health.Rejoining, refusal: errs.ErrRejoining}
 		noting := condition{kind: health.Diverged, notes: []error{errPeerLost}}
 		w.Expect(show(healthy)).To(BeEmpty())
 		w.Expect(show(rejoining)).To(HaveExactElements(rejects))

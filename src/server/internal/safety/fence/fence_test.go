@@ -351,7 +351,7 @@ func TestCommittedEntriesAreNeverOverwritten(t *testing.T) {
 			w.Expect(m.Allows(c.message)).To(Equal(c.allowed))
 			if !c.allowed {
 				w.Expect(admitted.Err()).To(MatchError(context.Canceled))
-				w.Expect(m.condition(five).refusal).To(MatchError(ErrDiverged))
+				w.Expect(m.condition(five).refusal).To(MatchError(errs.ErrDiverged))
 
 				w.Expect(m.flush(t.Context(), false)).To(Succeed())
 				m = start(t, 2, m.disk.PowerCut(nil), 1, 2, 2, 2)
@@ -418,7 +418,7 @@ func TestMalformedReportsAreRejected(t *testing.T) {
 
 // The logs do not conflict, as if the leader no longer listed its first terms.
 func TestMemberThatRanAloneIsNotOverwritten(t *testing.T) {
-	for listed, want := range map[int]error{1: ErrDiverged, 3: ErrRejoining} {
+	for listed, want := range map[int]error{1: errs.ErrDiverged, 3: errs.ErrRejoining} {
 		leader := start(t, 5, nil, 1, 2, 2, 2)
 		start(t, 1, nil, 1, 2, 2, 2).meet(t, leader)
 		m := start(t, 1, nil, 1, 2, 2)

@@ -5,6 +5,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/data/lineage"
 )
 
@@ -76,7 +77,7 @@ func TestVerdictOnAProcess(t *testing.T) {
 		"etcd that cannot be called": {blank: true, peer: &peer{unreachable: true}, atOnce: errNotJudged},
 		"etcd that sent its roster":  {blank: true, peer: &peer{etcd: true}},
 		"etcd with another history": {
-			blank: true, peer: &peer{etcd: true, diverged: ErrDiverged}, atOnce: ErrDiverged, afterWaiting: ErrDiverged,
+			blank: true, peer: &peer{etcd: true, diverged: errs.ErrDiverged}, atOnce: errs.ErrDiverged, afterWaiting: errs.ErrDiverged,
 		},
 	} {
 		m := start(t, 1, nil, 1, 2)

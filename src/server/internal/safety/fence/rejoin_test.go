@@ -239,7 +239,7 @@ func TestMajorityResumesOnlyIfNobodyIsLeftToWaitFor(t *testing.T) {
 		"a damaged WAL had no later commit":  {func(_ *member, b, _ *report) { b.Witnessed = 4 }, true},
 		"a damaged WAL had a later commit":   {change: func(_ *member, b, _ *report) { b.Witnessed = 5 }},
 		"a voter is silent":                  {change: func(m *member, _, _ *report) { m.peers[2].heard = time.Time{} }},
-		"a voter has diverged":               {change: func(m *member, _, _ *report) { m.peers[2].diverged = ErrDiverged }},
+		"a voter has diverged":               {change: func(m *member, _, _ *report) { m.peers[2].diverged = errs.ErrDiverged }},
 		"a voter is empty":                   {change: func(_ *member, b, _ *report) { b.History = b.History.Through(1) }},
 		"a report is older than the process": {change: func(_ *member, b, _ *report) { b.Reached = 0 }},
 		"a quorum is intact":                 {change: func(_ *member, b, _ *report) { b.Rejoining = false }},

@@ -15,6 +15,7 @@ import (
 
 	"quoin.dev/pkg/vfs"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/server/internal/consensus/raftnode"
@@ -66,7 +67,7 @@ func TestPeerIsPolledForAsLongAsItIsAMember(t *testing.T) {
 		m.locked(func() { m.lose(lineage.ErrRolledBack) })
 		pass(250 * time.Millisecond)
 		w.Expect(n.sent()).To(Equal("b@3s b@3.1s b@3.2s"), "a lost member asks more often")
-		w.Expect(m.Health.Reason(health.Rejoining)).To(MatchError(ErrRejoining))
+		w.Expect(m.Health.Reason(health.Rejoining)).To(MatchError(errs.ErrRejoining))
 
 		removed.Store(true)
 		pass(time.Second)
@@ -149,7 +150,7 @@ func TestRejoiningMemberAlsoPollsThoseThatItsPeersList(t *testing.T) {
 	}{
 		"it is rejoining":           {func(*member, *peer) {}, []uint64{2, 3, 4, 5}},
 		"it is intact":              {func(m *member, _ *peer) { m.state.Rejoining = false }, []uint64{2}},
-		"the peer has diverged":     {func(_ *member, p *peer) { p.diverged = ErrDiverged }, []uint64{2}},
+		"the peer has diverged":     {func(_ *member, p *peer) { p.diverged = errs.ErrDiverged }, []uint64{2}},
 		"the peer is rejoining too": {func(_ *member, p *peer) { p.report.Rejoining = true }, []uint64{2}},
 	} {
 		inBubble(t, name, func(t *testing.T, w *WithT) {

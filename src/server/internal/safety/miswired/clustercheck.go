@@ -2,7 +2,6 @@ package miswired
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/consensus/leadership"
@@ -25,9 +25,6 @@ import (
 // --initial-cluster-token. Until a majority is replaced, the new members find peers of the old cluster, and wait. That is safe,
 // because members reject messages of other clusters. A wrong token or founder list looks the same, so a waiting member logs a warning
 // and reports itself as not ready.
-
-// ErrOtherCluster means that there is no leader and that voters belong to another cluster.
-var ErrOtherCluster = errors.New("etcdserver: this member has no leader and is waiting for peers that run as another cluster")
 
 const (
 	// queryTimeout bounds one round of queries. A peer that does not respond is ignored.
@@ -195,5 +192,5 @@ func (c *ClusterChecker) describe(others []foreignPeer) error {
 		names[i] = strings.TrimSpace(fmt.Sprintf("%s %s (cluster %s)", o.name, o.url, o.id))
 	}
 	return fmt.Errorf("%w: this member belongs to cluster %s, unlike %s",
-		ErrOtherCluster, membership.FormatID(c.ClusterID), strings.Join(names, ", "))
+		errs.ErrOtherCluster, membership.FormatID(c.ClusterID), strings.Join(names, ", "))
 }

@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/consensus/peerhttp"
@@ -140,7 +141,7 @@ func TestMemberWithoutALeaderReportsForeignPeersUntilAnElection(t *testing.T) {
 			g, c, start := NewWithT(t), newCluster(tt.served, foreign, foreign), time.Now()
 			go c.Run(t.Context())
 			time.Sleep(warningInterval + queryInterval*3/2)
-			g.Expect(c.Health.Reason(tt.condition)).To(And(MatchError(ErrOtherCluster),
+			g.Expect(c.Health.Reason(tt.condition)).To(And(MatchError(errs.ErrOtherCluster),
 				MatchError(HaveSuffix("belongs to cluster a, unlike m2 http://m2 (cluster b), m3 http://m3 (cluster b)"))))
 			warning := func(after time.Duration) OmegaMatcher {
 				return And(HaveField("Time", BeTemporally("==", start.Add(after))), HaveField("ContextMap()", HaveKey(tt.advice)))
@@ -174,7 +175,7 @@ func TestElectionEndsAQueryAndDiscardsItsResult(t *testing.T) {
 		time.AfterFunc(time.Millisecond, func() { close(elected) })
 		g.Expect(c.queryUntil(t.Context(), elected)).To(Succeed())
 		g.Expect(time.Since(start)).To(Equal(time.Millisecond))
-		g.Expect(c.queryUntil(context.Background(), nil)).To(MatchError(ErrOtherCluster)) // the bubble detects a leaked goroutine
+		g.Expect(c.queryUntil(context.Background(), nil)).To(MatchError(errs.ErrOtherCluster)) // the bubble detects a leaked goroutine
 	})
 }
 
@@ -184,6 +185,6 @@ func TestShutdownDuringAQueryKeepsTheCondition(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), queryTimeout*3/2)
 		defer cancel()
 		c.Run(ctx)
-		NewWithT(t).Expect(c.Health.Reason(health.OtherCluster)).To(MatchError(ErrOtherCluster))
+		NewWithT(t).Expect(c.Health.Reason(health.OtherCluster)).To(MatchError(errs.ErrOtherCluster))
 	})
 }

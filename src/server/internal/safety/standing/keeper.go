@@ -13,7 +13,6 @@ import (
 	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/data/lineage"
-	"quoin.dev/server/internal/safety/compare"
 )
 
 // Deps are the dependencies of a Keeper.
@@ -66,7 +65,7 @@ func (k *Keeper) Start(alarmed bool) {
 	if alarmed {
 		k.Send(Raise)
 	}
-	k.send(begin, fmt.Errorf("%w: it differed from a peer's before the restart. Start the members that are down", compare.ErrUnconfirmed))
+	k.send(begin, fmt.Errorf("%w: it differed from a peer's before the restart. Start the members that are down", errs.ErrUnconfirmed))
 }
 
 // Send handles an event, and returns once its effects are on disk.

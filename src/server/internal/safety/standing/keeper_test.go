@@ -9,10 +9,10 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/data/lineage"
-	"quoin.dev/server/internal/safety/compare"
 )
 
 // fixture is a Keeper that records what it stores and logs.
@@ -44,7 +44,7 @@ func (f *fixture) logged() (messages []string) {
 func TestDisputeOutlastsARestart(t *testing.T) {
 	w, f := NewWithT(t), newFixture(lineage.Standing{InDoubt: true})
 	f.Start(false)
-	w.Expect(f.Health.Reason(health.Disputed)).To(And(MatchError(compare.ErrUnconfirmed), MatchError(HaveSuffix("down. Advice"))))
+	w.Expect(f.Health.Reason(health.Disputed)).To(And(MatchError(errs.ErrUnconfirmed), MatchError(HaveSuffix("down. Advice"))))
 	reason := f.Health.Reason(health.Disputed)
 	f.Send(begin)
 	w.Expect(f.Health.Reason(health.Disputed)).To(Equal(reason), "an event without evidence keeps the reason")
@@ -78,7 +78,7 @@ func TestEachEvidenceOfADisputeIsLoggedOnce(t *testing.T) {
 func TestSilenceOfThePeersIsLoggedOnce(t *testing.T) {
 	w, f := NewWithT(t), newFixture(lineage.Standing{})
 	for range 2 {
-		f.Undecided(compare.ErrUnconfirmed, false)
+		f.Undecided(errs.ErrUnconfirmed, false)
 	}
 	w.Expect(f.logged()).To(HaveExactElements(HavePrefix("failed to compare this member's hash with a majority")))
 	w.Expect(f.Health.Compared()).To(BeClosed())

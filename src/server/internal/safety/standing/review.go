@@ -64,7 +64,7 @@ func (k *Keeper) review(ctx context.Context, binding bool) (result error, repair
 		return ctx.Err(), false
 	}
 	if e == Dispute {
-		k.send(e, fmt.Errorf("%w: %w", compare.ErrUnconfirmed, err))
+		k.send(e, fmt.Errorf("%w: %w", errs.ErrUnconfirmed, err))
 		return err, false
 	}
 	k.Send(e)
@@ -109,7 +109,7 @@ func (k *Keeper) compare(ctx context.Context, binding bool) (Event, error) {
 			k.Send(Suspect)
 			continue
 		}
-		k.Undecided(fmt.Errorf("%w: it differs from members that rejected a request which etcd may have acknowledged", compare.ErrUnconfirmed), true)
+		k.Undecided(fmt.Errorf("%w: it differs from members that rejected a request which etcd may have acknowledged", errs.ErrUnconfirmed), true)
 		if !k.Stopper.Sleep(k.Pause) {
 			return Dispute, err
 		}

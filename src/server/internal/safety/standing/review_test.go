@@ -108,7 +108,7 @@ func TestFailedComparisonIsADispute(t *testing.T) {
 		go f.Run(t.Context(), closed())
 		w.Expect(f.First(t.Context())).To(MatchError(io.EOF))
 		w.Expect(f.State().Status).To(Equal(Disputed))
-		w.Expect(f.Health.Reason(health.Disputed)).To(And(MatchError(compare.ErrUnconfirmed), MatchError(io.EOF)))
+		w.Expect(f.Health.Reason(health.Disputed)).To(And(MatchError(errs.ErrUnconfirmed), MatchError(io.EOF)))
 	})
 }
 
