@@ -1,4 +1,4 @@
-// Package scrape bounds the memory of pages that are built anew for each request, such as /metrics.
+// Package scrape bounds the memory of pages that are generated for each request, such as /metrics.
 package scrape
 
 import (

@@ -8,7 +8,7 @@ import (
 	"os/signal"
 )
 
-// forwardToProxy waits for the proxy, since Windows can not replace a process. Ctrl+C reaches both, and the proxy decides when to end.
+// forwardToProxy waits for the proxy, since Windows cannot replace a process. Ctrl+C reaches both, and the proxy decides when to end.
 func forwardToProxy(path string, args []string) (int, error) {
 	signal.Ignore(os.Interrupt)
 	cmd := exec.Command(path, args...)
