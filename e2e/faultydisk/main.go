@@ -15,6 +15,7 @@ import (
 
 	"quoin.dev/pkg/vfs"
 
+	"quoin.dev/pkg/vfs/vfstest"
 	"quoin.dev/server/config"
 	"quoin.dev/server/embed"
 	"quoin.dev/server/logging"
@@ -58,7 +59,7 @@ func run() error {
 // disk is the real one behind a gate.
 type disk struct {
 	control string // path of the file that says what is wrong
-	fault   *vfs.Fault
+	fault   *vfstest.Fault
 
 	mu      sync.Mutex // guards stalled
 	moves   *sync.Cond // told when stalled changes
@@ -66,9 +67,9 @@ type disk struct {
 }
 
 func newDisk(control string) *disk {
-	d := &disk{control: control, fault: vfs.NewFault(vfs.OS())}
+	d := &disk{control: control, fault: vfstest.NewFault(vfs.OS())}
 	d.moves = sync.NewCond(&d.mu)
-	d.fault.Add(vfs.Rule{Do: d.pass})
+	d.fault.Add(vfstest.Rule{Do: d.pass})
 	return d
 }
 
@@ -91,7 +92,7 @@ func (d *disk) follow() {
 		d.moves.Broadcast()
 		if strings.TrimSpace(string(word)) == "fail" && !failed {
 			failed = true
-			d.fault.Add(vfs.Rule{Op: vfs.OpSync, Err: syscall.EIO})
+			d.fault.Add(vfstest.Rule{Op: vfstest.OpSync, Err: syscall.EIO})
 		}
 	}
 }

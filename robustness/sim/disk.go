@@ -17,6 +17,7 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 
+	"quoin.dev/pkg/vfs/vfstest"
 	"quoin.dev/storage/wal"
 )
 
@@ -27,12 +28,12 @@ const (
 
 // disk is the storage of one machine.
 //
-// The WAL is on a vfs.Mem, which models what survives a power loss. bbolt maps its file into memory, so the database and the snapshots are
+// The WAL is on a vfstest.Mem, which models what survives a power loss. bbolt maps its file into memory, so the database and the snapshots are
 // real files. Their system calls are intercepted instead: each pwrite saves the old sectors until the next sync, and a power loss restores
-// some of them. A vfs.Volatile undoes the other unsynced changes of real files: creations, appends, renames and removals.
+// some of them. A vfstest.Volatile undoes the other unsynced changes of real files: creations, appends, renames and removals.
 type disk struct {
 	volume
-	data     *vfs.Volatile
+	data     *vfstest.Volatile
 	unsynced map[uint64]*undoLog // by inode
 	received map[uint64]bool     // the indexes of the snapshots that leaders have sent
 	// syncedSizes holds, by inode, the size at the last sync of each real file that has no undoLog.
@@ -66,7 +67,7 @@ type undoLog struct {
 }
 
 func newDisk(v volume, syncTime time.Duration) *disk {
-	data := vfs.NewVolatile(vfs.OS(), v.dir+".undo")
+	data := vfstest.NewVolatile(vfs.OS(), v.dir+".undo")
 	return &disk{
 		volume: v, data: data, syncTime: syncTime,
 		unsynced: map[uint64]*undoLog{}, received: map[uint64]bool{}, syncedSizes: map[uint64]int64{},
@@ -94,13 +95,13 @@ func (d *disk) mount(p *process) vfs.FS {
 	rules := d.stallRules("", walDirectory)
 	for _, segment := range []string{"*.wal", "[01].tmp"} { // an open segment keeps the name under which it was prepared
 		rules = append(rules, d.stallRules(segment, walSegments)...)
-		rules = append(rules, vfs.Rule{Op: vfs.OpSync, Name: segment, Do: beforeSegmentSync})
+		rules = append(rules, vfstest.Rule{Op: vfstest.OpSync, Name: segment, Do: beforeSegmentSync})
 	}
-	return vfs.NewFault(files, append(rules,
-		vfs.Rule{Op: vfs.OpSync, Fail: beforeSync},
-		vfs.Rule{Op: vfs.OpSyncDir, Fail: func() error { return p.awaitSync(walDirectory) }},
-		vfs.Rule{Op: vfs.OpWrite, Fail: p.checkSpace}, vfs.Rule{Op: vfs.OpPreallocate, Fail: p.checkSpace},
-		vfs.Rule{Op: vfs.OpRead, Fail: func() error { return p.checkReadable(damage.WAL) }})...)
+	return vfstest.NewFault(files, append(rules,
+		vfstest.Rule{Op: vfstest.OpSync, Fail: beforeSync},
+		vfstest.Rule{Op: vfstest.OpSyncDir, Fail: func() error { return p.awaitSync(walDirectory) }},
+		vfstest.Rule{Op: vfstest.OpWrite, Fail: p.checkSpace}, vfstest.Rule{Op: vfstest.OpPreallocate, Fail: p.checkSpace},
+		vfstest.Rule{Op: vfstest.OpRead, Fail: func() error { return p.checkReadable(damage.WAL) }})...)
 }
 
 func (p *process) checkReadable(kind damage.Kind) error {

@@ -14,10 +14,10 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"quoin.dev/pkg/damage"
-	"quoin.dev/pkg/vfs"
 	"quoin.dev/quoin/robustness/history"
 	"quoin.dev/quoin/robustness/workload"
 
+	"quoin.dev/pkg/vfs/vfstest"
 	"quoin.dev/server/config"
 	"quoin.dev/server/member"
 )
@@ -75,7 +75,7 @@ func (w *world) addMachine(joined bool) *machine {
 	n := len(w.machines)
 	m := &machine{world: w, name: fmt.Sprint("m", n), host: fmt.Sprint("127.0.1.", n+1), joined: joined, inCluster: !joined}
 	m.damaged = map[damage.Kind]bool{}
-	m.disk = newDisk(volume{filepath.Join(w.dir, m.name+".data"), vfs.NewMem()}, w.setup.Sync)
+	m.disk = newDisk(volume{filepath.Join(w.dir, m.name+".data"), vfstest.NewMem()}, w.setup.Sync)
 	m.createLog(m.name + ".log")
 	w.machines = append(w.machines, m)
 	if w.ended {

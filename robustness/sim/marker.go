@@ -10,6 +10,7 @@ import (
 	"quoin.dev/pkg/rare"
 	"quoin.dev/pkg/vfs"
 
+	"quoin.dev/pkg/vfs/vfstest"
 	"quoin.dev/storage/layout"
 )
 
@@ -29,10 +30,10 @@ func (d *disk) mountData() vfs.FS {
 			d.marking = nil
 		}
 	}
-	fsys := vfs.NewFault(receiving{d.data, d}, d.stallRules("", wholeDisk)...)
+	fsys := vfstest.NewFault(receiving{d.data, d}, d.stallRules("", wholeDisk)...)
 	for _, marker := range repairMarkers {
-		for _, op := range []vfs.Op{vfs.OpWrite, vfs.OpRename, vfs.OpRemove} {
-			fsys.Add(vfs.Rule{Op: op, Name: string(marker) + "*", Do: announce})
+		for _, op := range []vfstest.Op{vfstest.OpWrite, vfstest.OpRename, vfstest.OpRemove} {
+			fsys.Add(vfstest.Rule{Op: op, Name: string(marker) + "*", Do: announce})
 		}
 	}
 	return fsys

@@ -8,8 +8,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"quoin.dev/api/raftwire"
 	"quoin.dev/pkg/rare"
+	"quoin.dev/storage/raftwire"
 )
 
 // One in reorderOneIn appends is held back.

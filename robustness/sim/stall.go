@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 // scope is a set of files. Each includes the previous one.
@@ -63,9 +63,9 @@ func (d *disk) awaitStalls(file scope, write bool) {
 }
 
 // stallRules returns the rules that subject the changes of files to stalls, other than their syncs.
-func (d *disk) stallRules(pattern string, file scope) (rules []vfs.Rule) {
-	for _, op := range []vfs.Op{vfs.OpWrite, vfs.OpTruncate, vfs.OpPreallocate, vfs.OpRename, vfs.OpRemove, vfs.OpMkdir} {
-		rules = append(rules, vfs.Rule{Op: op, Name: pattern, Do: func() { d.awaitStalls(file, true) }})
+func (d *disk) stallRules(pattern string, file scope) (rules []vfstest.Rule) {
+	for _, op := range []vfstest.Op{vfstest.OpWrite, vfstest.OpTruncate, vfstest.OpPreallocate, vfstest.OpRename, vfstest.OpRemove, vfstest.OpMkdir} {
+		rules = append(rules, vfstest.Rule{Op: op, Name: pattern, Do: func() { d.awaitStalls(file, true) }})
 	}
 	return rules
 }

@@ -6,13 +6,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 func TestThrottledSyncsShareTheBandwidth(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &disk{}
-		segment, err := throttled{vfs.NewMem(), d}.OpenFile("/segment", os.O_CREATE|os.O_RDWR, 0o600)
+		segment, err := throttled{vfstest.NewMem(), d}.OpenFile("/segment", os.O_CREATE|os.O_RDWR, 0o600)
 		must(err)
 		expectSync := func(what string, bytes int, want time.Duration) {
 			t.Helper()

@@ -12,6 +12,7 @@ import (
 
 	"quoin.dev/pkg/vfs"
 
+	"quoin.dev/pkg/vfs/vfstest"
 	"quoin.dev/server/config"
 	"quoin.dev/server/member"
 	"quoin.dev/storage/wal"
@@ -21,13 +22,13 @@ import (
 // volume is the contents of a disk: a data directory and its WAL.
 type volume struct {
 	dir string
-	wal *vfs.Mem
+	wal *vfstest.Mem
 }
 
 // newVolume returns an empty volume. Each has its own directory, because killed processes still have their files open.
 func (m *machine) newVolume() volume {
 	m.volumes++
-	return volume{dir: filepath.Join(m.world.dir, fmt.Sprint(m.name, ".data.", m.volumes)), wal: vfs.NewMem()}
+	return volume{dir: filepath.Join(m.world.dir, fmt.Sprint(m.name, ".data.", m.volumes)), wal: vfstest.NewMem()}
 }
 
 // copyVolume takes a snapshot of the disk at one instant, as a hypervisor does.

@@ -17,9 +17,9 @@ import (
 
 	"quoin.dev/api/authpb"
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/api/leasepb"
 	"quoin.dev/api/mvccpb"
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/storage/leasepb"
 
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/layout"

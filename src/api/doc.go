@@ -1,5 +1,3 @@
 // Package api is the root of the wire protocol. The directories named …pb hold the messages and services, each with its .proto
 // file and generated code. The others hold the related errors, versions and codecs.
-//
-// Its test checks all of them against testdata/wire.json, which describes the API of etcd 3.7.3.
 package api

@@ -18,7 +18,7 @@ var generators = []struct {
 }{
 	{"./tools/buildfiles", regexp.MustCompile(`\.(go|mod|bazel)$`)},
 	{"./tools/tidy", moduleFiles},
-	{"./tools/protogen", regexp.MustCompile(`^(src/api|tools/protogen)/`)},
+	{"./tools/protogen", regexp.MustCompile(`^(src/api|src/storage/\w+pb|tools/protogen)/`)},
 }
 
 func lint(c *counts, to level) error {

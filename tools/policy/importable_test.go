@@ -14,8 +14,7 @@ const importablePage = "docs/compatibility.md"
 
 // shared lists the packages that are public only because another module of this repository imports them.
 var shared = []string{
-	"quoin.dev/api", "quoin.dev/api/raftwire", "quoin.dev/api/walpb", "quoin.dev/api/snappb", "quoin.dev/api/leasepb", "quoin.dev/client/pages",
-	"quoin.dev/pkg/...", "quoin.dev/storage/...",
+	"quoin.dev/api", "quoin.dev/client/pages", "quoin.dev/pkg/...", "quoin.dev/storage/...",
 	// The proxies import these.
 	"quoin.dev/server/port/...", "quoin.dev/server/rpc/overload",
 	// The simulator, the benchmarks and the generators of the manual import these, or what they return.

@@ -1,4 +1,4 @@
-// Command protogen compiles the .proto files of src/api and writes the Go code generated from them.
+// Command protogen compiles the .proto files of src/api and src/storage, and writes the Go code generated from them.
 //
 // The code of the JSON gateway goes to where only the server links it, so that clients do not carry it. It needs no protoc: the
 // compiler is a library, and the plugins are the tools that go.mod pins. Run it from the top of the repository:
@@ -30,20 +30,18 @@ import (
 	"google.golang.org/protobuf/types/pluginpb"
 )
 
-const (
-	protoRoot   = "src/api"
-	gatewayRoot = "src/server/port/jsonapi/internal"
-)
+// protoRoots are the folders that imports in .proto files are relative to.
+var protoRoots = []string{"src/api", "src/storage"}
 
-// plugins are run as `go tool NAME`, in this order, each with its parameter and the folder of what it generates.
+// plugins are run as `go tool NAME`, in this order, each with its parameter and the folder that its output is relative to.
 var plugins = []struct {
 	tool, parameter, root string
 	registers             bool // its code puts the types into the registry of the process
 }{
-	{"protoc-gen-go", "module=quoin.dev/api", protoRoot, true},
-	{"protoc-gen-go-grpc", "module=quoin.dev/api,require_unimplemented_servers=true", protoRoot, false},
-	{"protoc-gen-go-vtproto", "module=quoin.dev/api,features=marshal+unmarshal+unmarshal_unsafe+size", protoRoot, false},
-	{"protoc-gen-grpc-gateway", "module=quoin.dev/api,standalone=true", gatewayRoot, false},
+	{"protoc-gen-go", "module=quoin.dev", "src", true},
+	{"protoc-gen-go-grpc", "module=quoin.dev,require_unimplemented_servers=true", "src", false},
+	{"protoc-gen-go-vtproto", "module=quoin.dev,features=marshal+unmarshal+unmarshal_unsafe+size", "src", false},
+	{"protoc-gen-grpc-gateway", "module=quoin.dev/api,standalone=true", "src/server/port/jsonapi/internal", false},
 }
 
 func main() {
@@ -98,23 +96,20 @@ func run(check bool) (stale []string, err error) {
 	return stale, nil
 }
 
-// compile parses every .proto file below protoRoot and returns them, dependencies first, as plugins want them.
+// compile parses the .proto files of the packages in protoRoots and returns them, dependencies first, as plugins want them.
 func compile() (*pluginpb.CodeGeneratorRequest, error) {
 	var names []string
-	err := filepath.WalkDir(protoRoot, func(path string, _ fs.DirEntry, err error) error {
-		if err == nil && strings.HasSuffix(path, ".proto") {
-			rel, _ := filepath.Rel(protoRoot, path)
-			names = append(names, filepath.ToSlash(rel))
+	for _, root := range protoRoots {
+		found, err := fs.Glob(os.DirFS(root), "*/*.proto")
+		if err != nil {
+			return nil, err
 		}
-		return err
-	})
-	if err != nil {
-		return nil, err
+		names = append(names, found...)
 	}
 	slices.Sort(names)
 	compiler := protocompile.Compiler{
 		Resolver: protocompile.CompositeResolver{
-			&protocompile.SourceResolver{ImportPaths: []string{protoRoot}},
+			&protocompile.SourceResolver{ImportPaths: protoRoots},
 			protocompile.ResolverFunc(linkedIn),
 		},
 		SourceInfoMode: protocompile.SourceInfoStandard,

@@ -46,7 +46,7 @@ func Save(fsys FS, path string, r io.Reader) (size int64, err error) {
 		err = fsys.Rename(part, path)
 	}
 	if err != nil {
-		return size, errors.Join(err, ignoreNotExist(fsys.Remove(part)))
+		return size, errors.Join(err, IgnoreNotExist(fsys.Remove(part)))
 	}
 	return size, LenientDirs(fsys).SyncDir(filepath.Dir(path))
 }

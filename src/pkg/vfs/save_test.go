@@ -15,13 +15,14 @@ import (
 	"testing/iotest"
 
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 const path = "/backup/today.db"
 
-func newDisk(t *testing.T) *vfs.Mem {
+func newDisk(t *testing.T) *vfstest.Mem {
 	t.Helper()
-	disk := vfs.NewMem()
+	disk := vfstest.NewMem()
 	if err := vfs.MkdirAll(disk, "/backup", 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -62,20 +63,20 @@ func TestSaveLeavesNothingHalf(t *testing.T) {
 	broken := errors.New("broken")
 	for name, c := range map[string]struct {
 		reader io.Reader
-		rule   vfs.Rule
+		rule   vfstest.Rule
 	}{
 		"reader": {reader: io.MultiReader(strings.NewReader("half"), iotest.ErrReader(broken))},
-		"write":  {rule: vfs.Rule{Op: vfs.OpWrite, Err: broken, ShortBytes: 2}},
-		"sync":   {rule: vfs.Rule{Op: vfs.OpSync, Err: broken}},
-		"close":  {rule: vfs.Rule{Op: vfs.OpClose, Err: broken}},
-		"rename": {rule: vfs.Rule{Op: vfs.OpRename, Err: broken}},
+		"write":  {rule: vfstest.Rule{Op: vfstest.OpWrite, Err: broken, ShortBytes: 2}},
+		"sync":   {rule: vfstest.Rule{Op: vfstest.OpSync, Err: broken}},
+		"close":  {rule: vfstest.Rule{Op: vfstest.OpClose, Err: broken}},
+		"rename": {rule: vfstest.Rule{Op: vfstest.OpRename, Err: broken}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := newDisk(t)
 			if _, err := vfs.Save(disk, path, strings.NewReader("before")); err != nil {
 				t.Fatal(err)
 			}
-			fsys := vfs.NewFault(disk)
+			fsys := vfstest.NewFault(disk)
 			reader := c.reader
 			if reader == nil {
 				fsys.Add(c.rule)
@@ -187,7 +188,7 @@ func TestSaveWithoutAFolder(t *testing.T) {
 func TestSaveIntoADirectoryThatCannotBeSynced(t *testing.T) {
 	for cause, fails := range map[error]bool{syscall.EACCES: false, syscall.EINVAL: false, errors.ErrUnsupported: false, syscall.EIO: true} {
 		disk := newDisk(t)
-		_, err := vfs.Save(vfs.NewFault(disk, vfs.Rule{Op: vfs.OpSyncDir, Err: cause}), path, strings.NewReader("new"))
+		_, err := vfs.Save(vfstest.NewFault(disk, vfstest.Rule{Op: vfstest.OpSyncDir, Err: cause}), path, strings.NewReader("new"))
 		if got := holds(t, disk); (err != nil) != fails || got != "today.db=new" {
 			t.Errorf("%v: got error %v, and there is %q", cause, err, got)
 		}

@@ -1,4 +1,4 @@
-package vfs
+package vfs_test
 
 import (
 	"bytes"
@@ -8,14 +8,17 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 // TestUncached compares reads of any offset and length with those of a bytes.Reader. The file is not synced.
 func TestUncached(t *testing.T) {
-	data := make([]byte, 2*directReadBytes+777)
+	data := make([]byte, 2*vfs.DirectReadBytes+777)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
 	name := filepath.Join(t.TempDir(), "file")
-	f, err := Create(OS(), name, 0o600)
+	f, err := vfs.Create(vfs.OS(), name, 0o600)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,17 +26,17 @@ func TestUncached(t *testing.T) {
 	if _, err := f.Write(data); err != nil {
 		t.Fatal(err)
 	}
-	systems := map[string]FS{"os": OS()}
-	if directFlag != 0 {
-		systems["open refused"] = NewFault(OS(), Rule{Op: OpOpen, Times: 1, Err: syscall.EINVAL})
-		systems["read refused"] = NewFault(OS(), Rule{Op: OpRead, Times: 1, Err: syscall.EINVAL})
+	systems := map[string]vfs.FS{"os": vfs.OS()}
+	if vfs.DirectFlag != 0 {
+		systems["open refused"] = vfstest.NewFault(vfs.OS(), vfstest.Rule{Op: vfstest.OpOpen, Times: 1, Err: syscall.EINVAL})
+		systems["read refused"] = vfstest.NewFault(vfs.OS(), vfstest.Rule{Op: vfstest.OpRead, Times: 1, Err: syscall.EINVAL})
 	}
 	for kind, fsys := range systems {
-		u, err := OpenUncached(fsys, name)
+		u, err := vfs.OpenUncached(fsys, name)
 		if err != nil {
 			t.Fatal(kind, err)
 		}
-		for _, offset := range []int{0, 1, 4095, 4096, directReadBytes + 5, len(data) - 1, len(data), len(data) + 5000} {
+		for _, offset := range []int{0, 1, 4095, 4096, vfs.DirectReadBytes + 5, len(data) - 1, len(data), len(data) + 5000} {
 			for _, length := range []int{1, 4096, 5000, len(data)} {
 				got, want := make([]byte, length), make([]byte, length)
 				n, err := u.ReadAt(got, int64(offset))

@@ -1,7 +1,6 @@
 // Package vfs is a small file system interface that lets tests of storage code simulate power loss and disk faults.
 //
-// There are five implementations. OS is the real file system. Mem tracks what would survive a power loss, and Volatile does so for
-// real files. Fault wraps another FS and injects faults. NoSync wraps another FS and skips fsync.
+// OS is the real file system, and NoSync wraps another FS and skips fsync. Package vfstest has the implementations for tests.
 // Names are paths as in package os.
 package vfs
 
@@ -123,12 +122,13 @@ func WriteFile(fsys FS, name, temp string, perm fs.FileMode, fill func(io.Writer
 		err = fsys.Rename(temp, name)
 	}
 	if err != nil {
-		return errors.Join(err, ignoreNotExist(fsys.Remove(temp)))
+		return errors.Join(err, IgnoreNotExist(fsys.Remove(temp)))
 	}
 	return fsys.SyncDir(filepath.Dir(name))
 }
 
-func ignoreNotExist(err error) error {
+// IgnoreNotExist returns err, or nil if err reports a missing file.
+func IgnoreNotExist(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

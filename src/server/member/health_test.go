@@ -10,6 +10,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base/health"
 )
@@ -32,14 +33,14 @@ func (m *Member) reasons() []error {
 func TestStuckDiskIsReported(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		fault := vfs.NewFault(vfs.OS())
+		fault := vfstest.NewFault(vfs.OS())
 		m, _ := startOnFS(t, fault)
 		w.Eventually(m.reasons, soon).Should(BeEmpty(), "the disk may have been slow at the start")
 		_, changed := m.Health()
 		gate := make(chan struct{})
 		release := sync.OnceFunc(func() { close(gate) })
 		t.Cleanup(release)
-		fault.Add(vfs.Rule{Op: vfs.OpSync, Do: func() { <-gate }})
+		fault.Add(vfstest.Rule{Op: vfstest.OpSync, Do: func() { <-gate }})
 		put := make(chan error, 1)
 		go func() { put <- m.do(t, putOf("k", 1)) }()
 		w.Eventually(changed, soon).Should(BeClosed())
@@ -57,14 +58,14 @@ func TestStuckDiskIsReported(t *testing.T) {
 // A failed write or sync is fatal: the data may be lost, and a retry could falsely succeed.
 func TestDiskErrorIsFatal(t *testing.T) {
 	t.Parallel()
-	for _, op := range []vfs.Op{vfs.OpSync, vfs.OpWrite} {
+	for _, op := range []vfstest.Op{vfstest.OpSync, vfstest.OpWrite} {
 		runSimulated(t, string(op), func(t *testing.T) {
 			w := NewWithT(t)
-			fault := vfs.NewFault(vfs.OS())
+			fault := vfstest.NewFault(vfs.OS())
 			m, fatal := startOnFS(t, fault)
 			m.put(t, "before", "1")
 			broken := errors.New("broken")
-			fault.Add(vfs.Rule{Op: op, Err: broken})
+			fault.Add(vfstest.Rule{Op: op, Err: broken})
 			put := make(chan error, 1)
 			go func() { put <- m.do(t, putOf("k", 1)) }()
 			w.Eventually(fatal, soon).Should(Receive(MatchError(broken)))
@@ -95,14 +96,14 @@ func TestUnhealthyLeaderTransfersLeadership(t *testing.T) {
 func TestProbe(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		fault := vfs.NewFault(vfs.OS())
+		fault := vfstest.NewFault(vfs.OS())
 		m, _ := startOnFS(t, fault)
 		w.Expect(m.Probe(t.Context(), time.Minute)).To(Succeed())
 		w.Expect(m.Condition()).To(HavePrefix("leader, term "))
 		gate := make(chan struct{})
 		release := sync.OnceFunc(func() { close(gate) })
 		t.Cleanup(release)
-		fault.Add(vfs.Rule{Op: vfs.OpSync, Do: func() { <-gate }})
+		fault.Add(vfstest.Rule{Op: vfstest.OpSync, Do: func() { <-gate }})
 		put := make(chan error, 1)
 		go func() { put <- m.do(t, putOf("k", 1)) }()
 		w.Eventually(func() error { return m.Probe(t.Context(), time.Millisecond) }, soon).Should(MatchError(ContainSubstring("a WAL write has been blocked")))

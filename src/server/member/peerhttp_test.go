@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/api/leasepb"
+	"quoin.dev/storage/leasepb"
 
 	"quoin.dev/storage/state/membership"
 )

@@ -23,6 +23,7 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 
+	"quoin.dev/pkg/vfs/vfstest"
 	"quoin.dev/server/config"
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/data/datadir"
@@ -237,9 +238,9 @@ func interruptRepairs(t *testing.T, cfg *config.Config, check func(*Member)) {
 		copied.DataDir = filepath.Join(t.TempDir(), "copy")
 		copyDir(t, cfg.DataDir, copied.DataDir)
 		var steps atomic.Int32
-		files := vfs.NewFault(vfs.NoSync(vfs.OS()))
-		for _, op := range []vfs.Op{vfs.OpSync, vfs.OpSyncDir, vfs.OpRename} {
-			files.Add(vfs.Rule{Op: op, Fail: func() error { return map[bool]error{true: errCut}[steps.Add(1) > step] }})
+		files := vfstest.NewFault(vfs.NoSync(vfs.OS()))
+		for _, op := range []vfstest.Op{vfstest.OpSync, vfstest.OpSyncDir, vfstest.OpRename} {
+			files.Add(vfstest.Rule{Op: op, Fail: func() error { return map[bool]error{true: errCut}[steps.Add(1) > step] }})
 		}
 		o := repairOptions(t, &copied)
 		o.FS, o.Resolver = files, net.DefaultResolver

@@ -13,6 +13,7 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 
+	"quoin.dev/pkg/vfs/vfstest"
 	"quoin.dev/server/config"
 )
 
@@ -85,7 +86,7 @@ func TestScrubWaitsForSpaceToHealTheWAL(t *testing.T) {
 		cfg := singleConfig(t)
 		startReady(t, cfg).Stop()
 		cfg.Storage.ScrubInterval = 100 * time.Millisecond
-		disk := vfs.NewFault(vfs.OS(), vfs.Rule{Op: vfs.OpPreallocate, Name: "*.tmp", Err: syscall.ENOSPC})
+		disk := vfstest.NewFault(vfs.OS(), vfstest.Rule{Op: vfstest.OpPreallocate, Name: "*.tmp", Err: syscall.ENOSPC})
 		repairs, fatal := new(RepairTracker), make(chan error, 1)
 		m := startWith(t, Options{Config: cfg, Repairs: repairs, FS: disk, WALSegmentBytes: 64 << 10, Fatal: func(err error) { fatal <- err }})
 		w.Eventually(m.Ready(), soon).Should(BeClosed())
@@ -107,7 +108,7 @@ func TestScrubWaitsForSpaceToHealTheWAL(t *testing.T) {
 func TestSnapshotWaitsForSpace(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		disk := vfs.NewFault(vfs.OS(), vfs.Rule{Op: vfs.OpWrite, Name: "*.snap.part", Err: syscall.ENOSPC})
+		disk := vfstest.NewFault(vfs.OS(), vfstest.Rule{Op: vfstest.OpWrite, Name: "*.snap.part", Err: syscall.ENOSPC})
 		fatal := make(chan error, 1)
 		m := startWith(t, Options{Config: singleConfig(t), DataFS: disk, Fatal: func(err error) { fatal <- err }})
 		w.Eventually(m.Ready(), soon).Should(BeClosed())

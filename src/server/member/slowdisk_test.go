@@ -13,6 +13,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/vfs"
 
+	"quoin.dev/pkg/vfs/vfstest"
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/data/lineage"
@@ -25,7 +26,7 @@ const promptly = 30 * latency
 // freezer is a trio whose disks can be frozen.
 type freezer struct {
 	*trio
-	disks       [3]*vfs.Fault
+	disks       [3]*vfstest.Fault
 	memoryBytes int64
 }
 
@@ -44,7 +45,7 @@ func newFreezer(t *testing.T, memoryBytes int64, adapt func(*config.Config)) *fr
 
 func (c *freezer) launch(t *testing.T, i int) {
 	t.Helper()
-	c.disks[i] = vfs.NewFault(vfs.OS())
+	c.disks[i] = vfstest.NewFault(vfs.OS())
 	c.attach(i, startWith(t, Options{Config: c.cfgs[i], FS: c.disks[i], DataFS: c.disks[i], MemoryBytes: c.memoryBytes}))
 }
 
@@ -53,8 +54,8 @@ func (c *freezer) freeze(t *testing.T, m *Member) (thaw func()) {
 	gate := make(chan struct{})
 	thaw = sync.OnceFunc(func() { close(gate) })
 	t.Cleanup(thaw)
-	for _, op := range []vfs.Op{vfs.OpWrite, vfs.OpSync} {
-		c.disks[c.indexOf(m)].Add(vfs.Rule{Op: op, Do: func() { <-gate }})
+	for _, op := range []vfstest.Op{vfstest.OpWrite, vfstest.OpSync} {
+		c.disks[c.indexOf(m)].Add(vfstest.Rule{Op: op, Do: func() { <-gate }})
 	}
 	return thaw
 }
@@ -130,7 +131,7 @@ func TestFrozenMemberServes(t *testing.T) {
 			w.Expect(frozen.node.DiskLag(time.Now()).Entries).To(BeNumerically(">=", 1000))
 
 			// The first acknowledgement is for the write that was stuck, which the leader no longer has in memory.
-			c.disks[c.indexOf(frozen)].Add(vfs.Rule{Op: vfs.OpSync, Do: func() { time.Sleep(300 * time.Millisecond) }})
+			c.disks[c.indexOf(frozen)].Add(vfstest.Rule{Op: vfstest.OpSync, Do: func() { time.Sleep(300 * time.Millisecond) }})
 			thaw()
 			frozen.servesPromptly(t, 200)
 			w.Expect(c.members[c.awaitLeader(t)].snapshots.Transferring()).To(BeFalse())

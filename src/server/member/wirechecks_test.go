@@ -11,7 +11,7 @@ import (
 
 	"quoin.dev/api/authpb"
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/api/leasepb"
+	"quoin.dev/storage/leasepb"
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/errs"

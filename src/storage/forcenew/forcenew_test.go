@@ -7,8 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"quoin.dev/pkg/vfs"
-
+	"quoin.dev/pkg/vfs/vfstest"
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
@@ -56,7 +55,7 @@ func TestMarkerCountsOnlyUntilTheFirstElection(t *testing.T) {
 		"the log was lost":                    {new(wal.Contents), false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, files := NewWithT(t), vfs.NewMem()
+			w, files := NewWithT(t), vfstest.NewMem()
 			w.Expect(files.MkdirAll("/member", 0o700)).To(Succeed())
 			w.Expect(p.Mark(files, "/member")).To(Succeed())
 			w.Expect(Marked(files, "/member", c.log)).To(Equal(c.want))
@@ -83,7 +82,7 @@ func TestMarkerOfAnEarlierReleaseCountsOnlyForItsOwnEntries(t *testing.T) {
 		"the log was lost":                    {nil, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, files := NewWithT(t), vfs.NewMem()
+			w, files := NewWithT(t), vfstest.NewMem()
 			w.Expect(files.MkdirAll("/member", 0o700)).To(Succeed())
 			w.Expect(layout.Recovered.Write(files, "/member", []byte(`{"first":4,"last":5,"term":2}`))).To(Succeed())
 			w.Expect(Marked(files, "/member", &wal.Contents{Entries: c.entries})).To(Equal(c.want))

@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"quoin.dev/api/etcdserverpb"
-	"quoin.dev/api/leasepb"
 	"quoin.dev/pkg/damage"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/leasepb"
 )
 
 // leaseKey is the id as 8 bytes big-endian, a negative one in two's complement (etcd#14239).

@@ -10,8 +10,8 @@ import (
 
 	"quoin.dev/api/authpb"
 	"quoin.dev/api/etcdserverpb"
-	"quoin.dev/api/leasepb"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/leasepb"
 )
 
 func check(t *testing.T, err error) {

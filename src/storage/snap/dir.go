@@ -18,8 +18,8 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
-	"quoin.dev/api/snappb"
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/storage/snappb"
 	"quoin.dev/storage/wal"
 )
 

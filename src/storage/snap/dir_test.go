@@ -16,8 +16,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"quoin.dev/api/snappb"
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
+	"quoin.dev/storage/snappb"
 	"quoin.dev/storage/wal"
 )
 
@@ -70,7 +71,7 @@ func TestGolden(t *testing.T) {
 			}
 			g.Expect(json.Unmarshal(facts, &want)).To(Succeed())
 			g.Expect(want).NotTo(BeEmpty())
-			mem := vfs.NewMem()
+			mem := vfstest.NewMem()
 			d := open(t, mem)
 			for _, w := range want {
 				s, err := ReadFile(vfs.OS(), filepath.Join(dir, w.File))
@@ -103,7 +104,7 @@ func TestGolden(t *testing.T) {
 // TestLoad takes the newest snapshot that has a mark. (etcd#11888: one that was saved without its record is passed over.)
 func TestLoad(t *testing.T) {
 	g := NewWithT(t)
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	d := open(t, mem)
 	_, err := d.Load([]wal.Mark{{}})
 	g.Expect(err).To(MatchError(ErrNone))
@@ -125,7 +126,7 @@ func TestLoad(t *testing.T) {
 
 // TestDamaged: whatever byte of the newest file changes, an older one is taken and the file set aside. (etcd#11918)
 func TestDamaged(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	d := open(t, mem)
 	older, newer := snapshot(9, 1, "older"), snapshot(10, 1, "newer")
 	marks := []wal.Mark{{Index: 9, Term: 1}, {Index: 10, Term: 1}}
@@ -178,12 +179,12 @@ func TestDamaged(t *testing.T) {
 // TestPowerCut: a saved snapshot and database are whole after a cut, one being saved is whole or not there.
 func TestPowerCut(t *testing.T) {
 	g := NewWithT(t)
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	var d *Dir
 	marks := []wal.Mark{{Index: 5, Term: 1}, {Index: 6, Term: 1}}
 	content := strings.Repeat("database ", 5000)
 	saved, cuts := 0, 0
-	faulty := vfs.NewFault(mem, vfs.Rule{Do: func() {
+	faulty := vfstest.NewFault(mem, vfstest.Rule{Do: func() {
 		for _, keep := range []func() bool{nil, func() bool { return true }} {
 			cuts++
 			after := open(t, mem.PowerCut(keep))
@@ -226,7 +227,7 @@ func TestPowerCut(t *testing.T) {
 // TestDBs: databases are received whole, found by index, and deleted when they are superseded.
 func TestDBs(t *testing.T) {
 	g := NewWithT(t)
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	d := open(t, mem)
 	_, err := d.DBPath(7)
 	g.Expect(err).To(MatchError(ErrNoDB))
@@ -256,7 +257,7 @@ func TestDBs(t *testing.T) {
 }
 
 func TestDatabaseWithoutItsSnapshotIsRemoved(t *testing.T) {
-	g, mem := NewWithT(t), vfs.NewMem()
+	g, mem := NewWithT(t), vfstest.NewMem()
 	g.Expect(mem.MkdirAll("/snap", 0o700)).To(Succeed())
 	d, err := Open("/snap", Options{FS: mem})
 	g.Expect(err).NotTo(HaveOccurred())
@@ -291,7 +292,7 @@ func (r *failingReader) WriteTo() {}
 // A file whose checksum is right and that says nothing would pass for the beginning of the log, which every log has a mark for.
 func TestSnapshotOfNoPlaceIsDamaged(t *testing.T) {
 	g := NewWithT(t)
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	d := open(t, mem)
 	data, err := proto.Marshal(&raftpb.Snapshot{Data: []byte("members")})
 	g.Expect(err).NotTo(HaveOccurred())
@@ -327,7 +328,7 @@ func FuzzFile(f *testing.F) {
 			return
 		}
 		g := NewWithT(t)
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		g.Expect(open(t, mem).Save(s)).To(Succeed())
 		again, err := ReadFile(mem, filepath.Join("/snap", snapName(s.GetMetadata().GetTerm(), s.GetMetadata().GetIndex())))
 		g.Expect(err).NotTo(HaveOccurred())

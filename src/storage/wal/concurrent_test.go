@@ -7,13 +7,13 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 // TestSnapshotsBesideAppends: marks, releases and purges come from another goroutine than appends.
 func TestSnapshotsBesideAppends(t *testing.T) {
 	g := NewWithT(t)
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	o := Options{FS: mem, SegmentBytes: 4000}
 	w := create(t, mem, o)
 	var committed atomic.Uint64

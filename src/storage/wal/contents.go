@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"quoin.dev/api/raftwire"
+	"quoin.dev/storage/raftwire"
 )
 
 // Contents is what a log holds from a mark on.

@@ -13,6 +13,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 // model is the slow twin of a log: what a reader may find after each record.
@@ -61,7 +62,7 @@ func (m *model) check(c *Contents, from int) (int, error) {
 // cutter cuts the power before every n-th operation of the file system and looks at what is left.
 type cutter struct {
 	t     *testing.T
-	mem   *vfs.Mem
+	mem   *vfstest.Mem
 	model *model
 	rng   *rand.Rand
 	mu    sync.Mutex
@@ -122,12 +123,12 @@ var seeds = flag.Uint64("seeds", 12, "how many random runs to cut")
 func TestPowerCut(t *testing.T) {
 	var cuts, torn int
 	for seed := range *seeds {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		must(t, mem.MkdirAll("/member", 0o700), mem.SyncDir("/"))
 		m := &model{}
 		m.note()
 		c := &cutter{t: t, mem: mem, model: m, rng: rand.New(rand.NewPCG(seed, 1)), every: 1 + int(seed%4)}
-		faulty := vfs.NewFault(mem, vfs.Rule{Do: c.step})
+		faulty := vfstest.NewFault(mem, vfstest.Rule{Do: c.step})
 		rng := rand.New(rand.NewPCG(seed, 2))
 		w, err := Create("/member/wal", []byte("metadata"), Options{FS: faulty, SegmentBytes: crashSegmentBytes})
 		must(t, err)
@@ -177,9 +178,9 @@ func randomEntry(rng *rand.Rand, index, term uint64) *raftpb.Entry {
 }
 
 // tornLog returns a log whose last record, an entry of 5000 bytes, and the place of that in the segment.
-func tornLog(t *testing.T) (mem *vfs.Mem, path string, start, end int64) {
+func tornLog(t *testing.T) (mem *vfstest.Mem, path string, start, end int64) {
 	t.Helper()
-	mem = vfs.NewMem()
+	mem = vfstest.NewMem()
 	w := create(t, mem, Options{SegmentBytes: 20_000})
 	must(t, w.Append(state(1, 1, 5), entries(1, 5, 1)))
 	start = w.offset
@@ -241,7 +242,7 @@ func TestPowerCutInRepair(t *testing.T) {
 			}
 		}
 	}
-	w, _, err := Open("/member/wal", Mark{}, Options{FS: vfs.NewFault(mem, vfs.Rule{Do: cut}), SegmentBytes: 20_000})
+	w, _, err := Open("/member/wal", Mark{}, Options{FS: vfstest.NewFault(mem, vfstest.Rule{Do: cut}), SegmentBytes: 20_000})
 	must(t, err, w.Close())
 	if mu.Lock(); cuts < 40 {
 		t.Errorf("only %d cuts", cuts)
@@ -251,7 +252,7 @@ func TestPowerCutInRepair(t *testing.T) {
 
 // TestZeroFilledTail zeroes the newest segment from every offset on. (etcd#11220, etcd#6515)
 func TestZeroFilledTail(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	w := create(t, mem, Options{SegmentBytes: 4096})
 	var ends []int64
 	for i := uint64(1); i <= 12; i++ {
@@ -286,7 +287,7 @@ func TestCutFile(t *testing.T) {
 	before, err := vfs.ReadFile(mem, path)
 	must(t, err)
 	for size := start; size <= end; size += 7 {
-		short := vfs.NewMem()
+		short := vfstest.NewMem()
 		must(t, short.MkdirAll("/member/wal", 0o700))
 		f, err := vfs.Create(short, path, 0o600)
 		must(t, err)
@@ -306,7 +307,7 @@ func TestCutFile(t *testing.T) {
 // TestLargeRecord: a record may end far behind the preallocated size. (etcd#14098)
 func TestLargeRecord(t *testing.T) {
 	g := NewWithT(t)
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	w := create(t, mem, Options{SegmentBytes: 4096})
 	big := strings.Repeat("x", 3<<20)
 	must(t, w.Append(nil, entries(1, 20, 1)), w.Append(state(1, 1, 21), []*raftpb.Entry{entry(21, 1, big)}))

@@ -8,6 +8,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 func createAndCut(fsys vfs.FS) error {
@@ -24,15 +25,15 @@ func TestCreateRemovesAllLeftovers(t *testing.T) {
 	for _, name := range append(LineageFiles[:], SyncedFile) {
 		writeFile(t, mem, "/member/wal/"+name, []byte("old"))
 	}
-	expectEachFailure(t, mem, vfs.OpRemove, "lineage.*", createAndCut)
+	expectEachFailure(t, mem, vfstest.OpRemove, "lineage.*", createAndCut)
 	must(t, createAndCut(mem))
 	NewWithT(t).Expect(names(t, mem, "/member/wal")).To(ConsistOf(SyncedFile, HaveSuffix(segmentSuffix), HaveSuffix(segmentSuffix)))
 }
 
 func TestSegmentIsAllocatedLockedAndSyncedBeforeItIsUsed(t *testing.T) {
 	g, mem := NewWithT(t), logOf(t)
-	g.Expect(expectEachFailure(t, mem, vfs.OpSync, "*.tmp", createAndCut)).To(Equal(3), "the first segment, the spare, and its header")
-	for _, rule := range []vfs.Rule{{Op: vfs.OpPreallocate, Times: 1}, {Op: vfs.OpLock}} {
+	g.Expect(expectEachFailure(t, mem, vfstest.OpSync, "*.tmp", createAndCut)).To(Equal(3), "the first segment, the spare, and its header")
+	for _, rule := range []vfstest.Rule{{Op: vfstest.OpPreallocate, Times: 1}, {Op: vfstest.OpLock}} {
 		rule.Name, rule.Err = "*.tmp", errDisk
 		g.Expect(createAndCut(newStrictFS(t, afterKill(mem), rule))).To(MatchError(errDisk), string(rule.Op))
 	}
@@ -51,7 +52,7 @@ func TestSyncCutsASegmentThatIsExactlyFull(t *testing.T) {
 	enc := logStart(t)
 	enc.entry(entry(1, 1, "value"))
 	for spareBytes, want := range []uint64{1, 0} {
-		w := create(t, vfs.NewMem(), Options{SegmentBytes: int64(len(enc.buf) + spareBytes)})
+		w := create(t, vfstest.NewMem(), Options{SegmentBytes: int64(len(enc.buf) + spareBytes)})
 		must(t, w.Append(nil, []*raftpb.Entry{entry(1, 1, "value")}), w.Close())
 		w, _, err := Open(w.dir, Mark{}, w.options)
 		must(t, err, w.Sync(), w.Close())

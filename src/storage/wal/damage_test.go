@@ -11,6 +11,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 // content returns all files of the log.
@@ -27,7 +28,7 @@ func content(t testing.TB, fsys vfs.FS) map[string]string {
 
 // TestFlippedBits flips every bit of a small log: reading finds it, or finds the same log. (etcd#11918)
 func TestFlippedBits(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	w := create(t, mem, Options{SegmentBytes: 640})
 	confChange := entry(1, 1, "change")
 	confChange.Type = raftpb.EntryConfChange.Enum()
@@ -83,7 +84,7 @@ func TestRecordWithAnotherType(t *testing.T) {
 	const dir, typeOffset = "/member/wal", lengthBytes + 1
 	for term := uint64(1); term <= 3; term++ {
 		for _, vote := range []uint64{0, 0x8e9e05c52164694d} {
-			mem := vfs.NewMem()
+			mem := vfstest.NewMem()
 			w, err := Create(dir, []byte{1 << 3, 7, 2 << 3, 9}, Options{FS: mem, SegmentBytes: 4096}) // a member ID and a cluster ID
 			must(t, err)
 			empty := &raftpb.Entry{Type: raftpb.EntryNormal.Enum(), Term: new(term), Index: new(uint64(1))}
@@ -131,7 +132,7 @@ func expectRecordIsRejected(t *testing.T, name string, fsys vfs.FS, offset int64
 // TestDamageUntouched: opening a damaged log changes nothing and says what to do.
 func TestDamageUntouched(t *testing.T) {
 	g := NewWithT(t)
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	w := filled(t, mem, 20)
 	must(t, w.Close())
 	list, err := listSegments("/member/wal", mem)
@@ -152,7 +153,7 @@ func TestDamageUntouched(t *testing.T) {
 // TestForeignSegment: a segment of another log does not pass.
 func TestForeignSegment(t *testing.T) {
 	g := NewWithT(t)
-	mem, other := vfs.NewMem(), vfs.NewMem()
+	mem, other := vfstest.NewMem(), vfstest.NewMem()
 	must(t, filled(t, mem, 20).Close())
 	must(t, other.MkdirAll("/member", 0o700))
 	w, err := Create("/member/wal", []byte("other"), Options{FS: other, SegmentBytes: 400})
@@ -172,7 +173,7 @@ func TestForeignSegment(t *testing.T) {
 // CVE-2020-15112, CVE-2022-34038)
 func TestImpossibleLengths(t *testing.T) {
 	g := NewWithT(t)
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	w := create(t, mem, Options{SegmentBytes: 4096})
 	must(t, w.Append(nil, entries(1, 3, 1)))
 	at := w.offset
@@ -223,7 +224,7 @@ func TestNotALog(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := NewWithT(t)
-			mem := vfs.NewMem()
+			mem := vfstest.NewMem()
 			var enc encoder
 			test.fill(&enc)
 			must(t, mem.MkdirAll("/member/wal", 0o700))
@@ -251,7 +252,7 @@ func FuzzSegment(f *testing.F) {
 	f.Add(append(enc.buf[:len(enc.buf):len(enc.buf)], make([]byte, 1024)...))
 	f.Add(binary.LittleEndian.AppendUint64(enc.buf[:len(enc.buf):len(enc.buf)], 1<<40))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		must(t, mem.MkdirAll("/member/wal", 0o700))
 		file, err := vfs.Create(mem, "/member/wal/0000000000000000-0000000000000000.wal", 0o600)
 		must(t, err)

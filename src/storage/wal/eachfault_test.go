@@ -12,6 +12,7 @@ import (
 
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 // usage exercises a log in every way, and checks each result that comes without an error. It records the last entry that was acknowledged.
@@ -111,26 +112,26 @@ func (l *usage) shorten(w *WAL) error {
 // if it affects records. Afterwards no lock remains, and a power cut loses neither an acknowledged entry nor the torn one.
 func TestEachOperationFailsOnce(t *testing.T) {
 	for _, c := range []struct {
-		op       vfs.Op
+		op       vfstest.Op
 		name     string
 		reported bool
 	}{
-		{vfs.OpWrite, "*.wal*", true},
-		{vfs.OpWrite, "*.tmp", true},
-		{vfs.OpSync, "*.wal*", true},
-		{vfs.OpTruncate, "*.wal*", true},
-		{vfs.OpPreallocate, "*.wal", true},
-		{vfs.OpLock, "*.wal", true},
-		{vfs.OpRename, "", true},
-		{vfs.OpRemove, "", true},
-		{vfs.OpReadDir, "", true},
-		{vfs.OpSyncDir, "", true},
+		{vfstest.OpWrite, "*.wal*", true},
+		{vfstest.OpWrite, "*.tmp", true},
+		{vfstest.OpSync, "*.wal*", true},
+		{vfstest.OpTruncate, "*.wal*", true},
+		{vfstest.OpPreallocate, "*.wal", true},
+		{vfstest.OpLock, "*.wal", true},
+		{vfstest.OpRename, "", true},
+		{vfstest.OpRemove, "", true},
+		{vfstest.OpReadDir, "", true},
+		{vfstest.OpSyncDir, "", true},
 		{"", "", false}, // includes the failures that a fallback absorbs, such as that of an open for direct I/O
 	} {
 		t.Run(fmt.Sprint(c.op, " ", c.name), func(t *testing.T) {
 			for skip := 0; ; skip++ {
 				var failed atomic.Bool
-				rule := vfs.Rule{Op: c.op, Name: c.name, Skip: skip, Times: 1, Err: errDisk, Do: func() { failed.Store(true) }}
+				rule := vfstest.Rule{Op: c.op, Name: c.name, Skip: skip, Times: 1, Err: errDisk, Do: func() { failed.Store(true) }}
 				err := useWith(t, rule)
 				switch {
 				case !failed.Load() && (err != nil || skip == 0):
@@ -148,7 +149,7 @@ func TestEachOperationFailsOnce(t *testing.T) {
 }
 
 // useWith runs a usage with a fault, checks what it leaves on the disk, and returns its error.
-func useWith(t *testing.T, fault vfs.Rule) error {
+func useWith(t *testing.T, fault vfstest.Rule) error {
 	g := NewWithT(t)
 	mem, path, start, _ := tornLog(t)
 	overwrite(t, mem, path, (start+sectorBytes)/sectorBytes*sectorBytes, make([]byte, sectorBytes))
@@ -157,10 +158,10 @@ func useWith(t *testing.T, fault vfs.Rule) error {
 	torn, err := vfs.ReadFile(mem, path)
 	must(t, err)
 
-	l := &usage{g: g, o: Options{FS: vfs.NewFault(mem, fault), SegmentBytes: 20_000}, acknowledged: 5}
+	l := &usage{g: g, o: Options{FS: vfstest.NewFault(mem, fault), SegmentBytes: 20_000}, acknowledged: 5}
 	failure := l.run()
 
-	for _, disk := range []*vfs.Mem{mem.PowerCut(nil), mem} {
+	for _, disk := range []*vfstest.Mem{mem.PowerCut(nil), mem} {
 		marks, err := Marks(usageDir, Options{FS: disk})
 		must(t, err)
 		from := marks[len(marks)-1]

@@ -8,7 +8,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 var errDisk = errors.New("the disk is on fire")
@@ -16,18 +16,18 @@ var errDisk = errors.New("the disk is on fire")
 // TestFailureIsFinal: after one failed write, sync or cut the log takes nothing more, though the disk works again, and a
 // start finds everything that was synced before.
 func TestFailureIsFinal(t *testing.T) {
-	for name, rule := range map[string]vfs.Rule{
-		"write":        {Op: vfs.OpWrite},
-		"torn write":   {Op: vfs.OpWrite, ShortBytes: 700},
-		"sync":         {Op: vfs.OpSync, Name: "*.wal"},
-		"cut truncate": {Op: vfs.OpTruncate},
-		"cut rename":   {Op: vfs.OpRename},
-		"cut dir sync": {Op: vfs.OpSyncDir},
+	for name, rule := range map[string]vfstest.Rule{
+		"write":        {Op: vfstest.OpWrite},
+		"torn write":   {Op: vfstest.OpWrite, ShortBytes: 700},
+		"sync":         {Op: vfstest.OpSync, Name: "*.wal"},
+		"cut truncate": {Op: vfstest.OpTruncate},
+		"cut rename":   {Op: vfstest.OpRename},
+		"cut dir sync": {Op: vfstest.OpSyncDir},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := NewWithT(t)
-			mem := vfs.NewMem()
-			faulty := vfs.NewFault(mem)
+			mem := vfstest.NewMem()
+			faulty := vfstest.NewFault(mem)
 			w := create(t, faulty, Options{SegmentBytes: 2000})
 			must(t, w.Append(state(1, 1, 3), entries(1, 3, 1)), w.Sync())
 			rule.Err, rule.Times = errDisk, 1
@@ -56,8 +56,8 @@ func TestFailureIsFinal(t *testing.T) {
 // TestFullDisk: no space for the next segment ends the log at the cut, not before.
 func TestFullDisk(t *testing.T) {
 	g := NewWithT(t)
-	mem := vfs.NewMem()
-	faulty := vfs.NewFault(mem, vfs.Rule{Op: vfs.OpPreallocate, Name: "?.tmp", Skip: 1, Err: errDisk})
+	mem := vfstest.NewMem()
+	faulty := vfstest.NewFault(mem, vfstest.Rule{Op: vfstest.OpPreallocate, Name: "?.tmp", Skip: 1, Err: errDisk})
 	w := create(t, faulty, Options{SegmentBytes: 2000})
 	must(t, w.Append(state(1, 1, 1), entries(1, 1, 1)), w.Sync())
 	must(t, w.Append(nil, entries(2, 60, 1)))
@@ -71,8 +71,8 @@ func TestFullDisk(t *testing.T) {
 func TestDiskThatWasFull(t *testing.T) {
 	for times := range 3 {
 		g := NewWithT(t)
-		mem := vfs.NewMem()
-		faulty := vfs.NewFault(mem, vfs.Rule{Op: vfs.OpPreallocate, Name: "?.tmp", Skip: 1 + times, Times: 1, Err: errDisk})
+		mem := vfstest.NewMem()
+		faulty := vfstest.NewFault(mem, vfstest.Rule{Op: vfstest.OpPreallocate, Name: "?.tmp", Skip: 1 + times, Times: 1, Err: errDisk})
 		w := create(t, faulty, Options{SegmentBytes: 2000})
 		must(t, w.Append(state(1, 1, 1), entries(1, 1, 1)), w.Sync())
 		for i := range uint64(4) {
@@ -87,9 +87,9 @@ func TestDiskThatWasFull(t *testing.T) {
 // TestCreateFails: a failed creation leaves no log, and the next one works.
 func TestCreateFails(t *testing.T) {
 	for op := range 12 {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		must(t, mem.MkdirAll("/member", 0o700))
-		faulty := vfs.NewFault(mem, vfs.Rule{Skip: op, Times: 1, Err: errDisk})
+		faulty := vfstest.NewFault(mem, vfstest.Rule{Skip: op, Times: 1, Err: errDisk})
 		w, err := Create("/member/wal", nil, Options{FS: faulty, SegmentBytes: 2000})
 		if err == nil {
 			must(t, w.Close())

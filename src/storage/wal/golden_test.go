@@ -21,6 +21,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 // The golden logs were written by etcd 3.7.3 (single36: 3.6.16); wal.json is what etcd's own tools read from them. The
@@ -71,7 +72,7 @@ var typeNames = map[recordType]string{
 var goldenNames = []string{"single37", "single36", "auth37", "cluster37-n1", "cluster37-n2", "cluster37-n3"}
 
 // loadGolden puts a golden log into /wal of a memory file system.
-func loadGolden(t *testing.T, name string) (*vfs.Mem, goldenLog) {
+func loadGolden(t *testing.T, name string) (*vfstest.Mem, goldenLog) {
 	t.Helper()
 	dir := filepath.Join("testdata", "golden", name)
 	var want goldenLog
@@ -82,7 +83,7 @@ func loadGolden(t *testing.T, name string) (*vfs.Mem, goldenLog) {
 	if err := json.Unmarshal(facts, &want); err != nil {
 		t.Fatal(err)
 	}
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	if err := mem.MkdirAll("/wal", 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +95,7 @@ func loadGolden(t *testing.T, name string) (*vfs.Mem, goldenLog) {
 	return mem, want
 }
 
-func unpack(mem *vfs.Mem, from, to string, size int64) error {
+func unpack(mem *vfstest.Mem, from, to string, size int64) error {
 	packed, err := os.ReadFile(from)
 	if err != nil {
 		return err

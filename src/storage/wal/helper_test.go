@@ -15,6 +15,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 func entry(index, term uint64, data string) *raftpb.Entry {
@@ -106,13 +107,13 @@ func observed() (*zap.Logger, *observer.ObservedLogs) {
 // strictFS injects faults, also into File.Stat. Its files use the freedom that package io gives them: Read returns little at a time,
 // and a full ReadAt up to the end of the file returns io.EOF.
 type strictFS struct {
-	*vfs.Fault
+	*vfstest.Fault
 	open, writtenBytes atomic.Int64 // SyncedFile does not count as written
 }
 
 // newStrictFS fails the test if a file is still open at its end.
-func newStrictFS(t *testing.T, next vfs.FS, rules ...vfs.Rule) *strictFS {
-	s := &strictFS{Fault: vfs.NewFault(next, rules...)}
+func newStrictFS(t *testing.T, next vfs.FS, rules ...vfstest.Rule) *strictFS {
+	s := &strictFS{Fault: vfstest.NewFault(next, rules...)}
 	t.Cleanup(func() {
 		if n := s.open.Load(); n != 0 {
 			t.Errorf("%d files are still open, with the faults %+v", n, rules)
@@ -122,9 +123,9 @@ func newStrictFS(t *testing.T, next vfs.FS, rules ...vfs.Rule) *strictFS {
 }
 
 // count counts the operations of one kind from now on.
-func (s *strictFS) count(op vfs.Op, name string) *atomic.Int64 {
+func (s *strictFS) count(op vfstest.Op, name string) *atomic.Int64 {
 	var n atomic.Int64
-	s.Add(vfs.Rule{Op: op, Name: name, Do: func() { n.Add(1) }})
+	s.Add(vfstest.Rule{Op: op, Name: name, Do: func() { n.Add(1) }})
 	return &n
 }
 
@@ -173,11 +174,11 @@ func (f strictFile) Close() error {
 
 // expectEachFailure fails each operation that matches op and name in turn, on a copy of mem. run must report that failure, and close
 // its files. It returns how many operations match.
-func expectEachFailure(t *testing.T, mem *vfs.Mem, op vfs.Op, name string, run func(vfs.FS) error) int {
+func expectEachFailure(t *testing.T, mem *vfstest.Mem, op vfstest.Op, name string, run func(vfs.FS) error) int {
 	t.Helper()
 	for skip := 0; ; skip++ {
 		var failed atomic.Bool
-		rule := vfs.Rule{Op: op, Name: name, Skip: skip, Times: 1, Err: errDisk, Do: func() { failed.Store(true) }}
+		rule := vfstest.Rule{Op: op, Name: name, Skip: skip, Times: 1, Err: errDisk, Do: func() { failed.Store(true) }}
 		err := run(newStrictFS(t, afterKill(mem), rule))
 		switch {
 		case !failed.Load() && skip == 0:
@@ -208,8 +209,8 @@ func segmentStart(crc uint32, metadata string) *encoder {
 }
 
 // logOf returns a log without a SyncedFile. Segment i is at segmentPath(dir, i, i).
-func logOf(t testing.TB, segments ...[]byte) *vfs.Mem {
-	mem := vfs.NewMem()
+func logOf(t testing.TB, segments ...[]byte) *vfstest.Mem {
+	mem := vfstest.NewMem()
 	must(t, mem.MkdirAll("/member/wal", dirPerm))
 	for i, data := range segments {
 		writeFile(t, mem, segmentPath("/member/wal", uint64(i), uint64(i)), data)

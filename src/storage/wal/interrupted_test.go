@@ -5,7 +5,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 // restart closes the log and opens it from its newest valid mark, as a member does.
@@ -34,7 +34,7 @@ func TestEntriesAfterAnUncommittedSnapshot(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := NewWithT(t)
-			w := create(t, vfs.NewMem(), Options{})
+			w := create(t, vfstest.NewMem(), Options{})
 			must(t, w.Append(state(1, 1, 2), entries(1, tt.last, 1)), w.AppendSnapshot(mark(5, 3)))
 			if tt.orphans {
 				must(t, w.Append(nil, entries(6, 7, 3)))
@@ -59,7 +59,7 @@ func TestEntriesAfterAnUncommittedSnapshot(t *testing.T) {
 }
 
 func TestLogReachesAnOldMarkInALaterSegment(t *testing.T) {
-	w := create(t, vfs.NewMem(), Options{SegmentBytes: 300})
+	w := create(t, vfstest.NewMem(), Options{SegmentBytes: 300})
 	must(t, w.Append(state(1, 1, 2), entries(1, 2, 1)), w.AppendSnapshot(mark(30, 1)))
 	w, _ = restart(t, w)
 	for i := uint64(3); i <= 31; i++ {

@@ -6,6 +6,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 // life is that of one process with a log: it opens or makes one, and appends entries from there on. It returns how many were synced
@@ -40,7 +41,7 @@ func life(fsys vfs.FS, o Options, entriesToAppend int) (synced uint64, err error
 }
 
 // expectSynced cuts the power, and looks for the entries that were synced.
-func expectSynced(t *testing.T, step int, mem *vfs.Mem, o Options, synced uint64) {
+func expectSynced(t *testing.T, step int, mem *vfstest.Mem, o Options, synced uint64) {
 	t.Helper()
 	o.FS = mem.PowerCut(nil)
 	w, c, err := Open("/member/wal", Mark{}, o)
@@ -58,9 +59,9 @@ func expectSynced(t *testing.T, step int, mem *vfs.Mem, o Options, synced uint64
 func TestPowerCutAfterAKill(t *testing.T) {
 	o := Options{SegmentBytes: 15_000}
 	for step := 0; ; step++ {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		must(t, vfs.MkdirAll(mem, "/member", 0o700))
-		before, killed := life(vfs.NewFault(mem, vfs.Rule{Skip: step, Err: errDisk}), o, 20)
+		before, killed := life(vfstest.NewFault(mem, vfstest.Rule{Skip: step, Err: errDisk}), o, 20)
 		mem.Kill()
 		synced, err := life(mem, o, 1)
 		must(t, err)
@@ -82,9 +83,9 @@ func TestPowerCutAfterAKill(t *testing.T) {
 func TestPowerCutAfterAFailedSync(t *testing.T) {
 	o := Options{SegmentBytes: 15_000}
 	for step := 0; ; step++ {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		must(t, vfs.MkdirAll(mem, "/member", 0o700))
-		failing := vfs.NewFault(mem, vfs.Rule{Op: vfs.OpSync, Skip: step, Times: 1, Do: mem.LoseWrites, Err: errDisk})
+		failing := vfstest.NewFault(mem, vfstest.Rule{Op: vfstest.OpSync, Skip: step, Times: 1, Do: mem.LoseWrites, Err: errDisk})
 		_, failed := life(failing, o, 20)
 		mem.Kill()
 		synced, err := life(mem, o, 3)

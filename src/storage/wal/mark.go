@@ -7,7 +7,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"quoin.dev/api/walpb"
+	"quoin.dev/storage/walpb"
 )
 
 // Mark is a snapshot record: the state machine up to Index is stored elsewhere, and ConfState is the membership at that index.

@@ -12,6 +12,7 @@ import (
 
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 func TestCheckFiles(t *testing.T) {
@@ -39,7 +40,7 @@ func TestCheckFiles(t *testing.T) {
 }
 
 func TestCheckFilesIgnoresPurgedSegments(t *testing.T) {
-	w := create(t, vfs.NewMem(), Options{SegmentBytes: 300})
+	w := create(t, vfstest.NewMem(), Options{SegmentBytes: 300})
 	must(t, w.Append(state(1, 1, 20), entries(1, 20, 1)), w.Sync(), w.Release(21))
 	purged, err := Purge(w.dir, segmentSuffix, 1, w.options)
 	must(t, err, w.CheckFiles(), w.Close(), w.CheckFiles())
@@ -63,7 +64,7 @@ func (f *statHook) Stat() (fs.FileInfo, error) {
 func TestCheckFilesAcceptsAnEarlyCut(t *testing.T) {
 	for _, when := range []string{"before the check", "during the check"} {
 		t.Run(when, func(t *testing.T) {
-			w := create(t, vfs.NewMem(), Options{SegmentBytes: 64 << 10})
+			w := create(t, vfstest.NewMem(), Options{SegmentBytes: 64 << 10})
 			defer w.Close()
 			must(t, w.Append(state(1, 1, 20), entries(1, 20, 1)), w.Sync())
 			first, used := w.file, w.offset

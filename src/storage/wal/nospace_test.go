@@ -7,14 +7,14 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 func TestSegmentGrowsWithoutASpare(t *testing.T) {
-	for _, rule := range []vfs.Rule{{Op: vfs.OpPreallocate, Name: "*.tmp", Err: syscall.ENOSPC}, {Op: vfs.OpOpen, Name: "*.tmp", Err: syscall.EMFILE}} {
-		g, mem := NewWithT(t), vfs.NewMem()
+	for _, rule := range []vfstest.Rule{{Op: vfstest.OpPreallocate, Name: "*.tmp", Err: syscall.ENOSPC}, {Op: vfstest.OpOpen, Name: "*.tmp", Err: syscall.EMFILE}} {
+		g, mem := NewWithT(t), vfstest.NewMem()
 		must(t, create(t, mem, Options{SegmentBytes: 1024}).Close())
-		disk := vfs.NewFault(mem, rule)
+		disk := vfstest.NewFault(mem, rule)
 		w, _, err := Open("/member/wal", Mark{}, Options{FS: disk, SegmentBytes: 1024})
 		must(t, err)
 		must(t, w.Append(state(1, 1, 0), entries(1, 100, 1)), w.Sync())
@@ -28,7 +28,7 @@ func TestSegmentGrowsWithoutASpare(t *testing.T) {
 
 func TestCutLeavesTheFreeSpaceToTheRepair(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		w := create(t, mem, Options{SegmentBytes: 1024})
 		defer w.Close()
 		_, err := w.Cut()
@@ -43,9 +43,9 @@ func TestCutLeavesTheFreeSpaceToTheRepair(t *testing.T) {
 
 func TestSyncBoundToleratesOnlyAFullDisk(t *testing.T) {
 	for cause, fatal := range map[error]bool{syscall.ENOSPC: false, syscall.EIO: true} {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		must(t, create(t, mem, Options{SegmentBytes: 1024}).Close())
-		w, _, err := Open("/member/wal", Mark{}, Options{FS: vfs.NewFault(mem, vfs.Rule{Op: vfs.OpSync, Name: SyncedFile, Err: cause}), SegmentBytes: 1024})
+		w, _, err := Open("/member/wal", Mark{}, Options{FS: vfstest.NewFault(mem, vfstest.Rule{Op: vfstest.OpSync, Name: SyncedFile, Err: cause}), SegmentBytes: 1024})
 		must(t, err)
 		NewWithT(t).Expect(w.SyncBound() != nil).To(Equal(fatal))
 		must(t, w.Close())
@@ -54,7 +54,7 @@ func TestSyncBoundToleratesOnlyAFullDisk(t *testing.T) {
 
 func TestPostponedCutIsLoggedAndNotRetriedAtEverySync(t *testing.T) {
 	const segmentBytes = cutRetries * 1000
-	g, disk := NewWithT(t), vfs.NewFault(vfs.NewMem(), vfs.Rule{Op: vfs.OpPreallocate, Name: "*.tmp", Skip: 1, Err: syscall.ENOSPC})
+	g, disk := NewWithT(t), vfstest.NewFault(vfstest.NewMem(), vfstest.Rule{Op: vfstest.OpPreallocate, Name: "*.tmp", Skip: 1, Err: syscall.ENOSPC})
 	logger, logs := observed()
 	w := create(t, disk, Options{SegmentBytes: segmentBytes, Logger: logger})
 	for _, step := range []struct{ bytes, warnings int }{{segmentBytes, 1}, {400, 1}, {400, 1}, {400, 2}} {

@@ -13,6 +13,7 @@ import (
 
 	"quoin.dev/pkg/rare"
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 func TestOpenTellsWhatToDoAboutALockedLog(t *testing.T) {
@@ -35,7 +36,7 @@ func TestOpenRewritesExactlyWhatMayNotBeSynced(t *testing.T) {
 	} {
 		disk := newStrictFS(t, afterKill(mem))
 		writeSynced(t, disk, "/member/wal", c.synced, nil)
-		syncs := disk.count(vfs.OpSync, "*.wal")
+		syncs := disk.count(vfstest.OpSync, "*.wal")
 		must(t, reopen(disk))
 		if got := disk.writtenBytes.Load(); got != c.want || syncs.Load() != 1 {
 			t.Errorf("synced up to %+v: wrote %d bytes with %d syncs, want %d with 1", c.synced, got, syncs.Load(), c.want)
@@ -54,11 +55,11 @@ func TestOpenRewritesMoreThanOneBuffer(t *testing.T) {
 func TestOpenNeedsNoAccessToTheParentDirectory(t *testing.T) {
 	g, mem := NewWithT(t), logOf(t, logStart(t).buf)
 	denied := func(dir string) vfs.FS {
-		return newStrictFS(t, mem, vfs.Rule{Op: vfs.OpSyncDir, Name: dir, Err: fs.ErrPermission})
+		return newStrictFS(t, mem, vfstest.Rule{Op: vfstest.OpSyncDir, Name: dir, Err: fs.ErrPermission})
 	}
 	g.Expect(reopen(denied("member"))).To(Succeed())
 	g.Expect(reopen(denied("wal"))).To(MatchError(fs.ErrPermission))
-	g.Expect(expectEachFailure(t, mem, vfs.OpSyncDir, "", reopen)).To(Equal(2))
+	g.Expect(expectEachFailure(t, mem, vfstest.OpSyncDir, "", reopen)).To(Equal(2))
 }
 
 func TestOpenCompletesTheHeaderOfTheNewestSegment(t *testing.T) {
@@ -69,7 +70,7 @@ func TestOpenCompletesTheHeaderOfTheNewestSegment(t *testing.T) {
 	for _, kept := range []int{0, metadataOffset, len(header)} {
 		g, mem := NewWithT(t), logOf(t, first.buf, header[:kept])
 		if kept < len(header) {
-			expectEachFailure(t, mem, vfs.OpWrite, "*.wal", reopen)
+			expectEachFailure(t, mem, vfstest.OpWrite, "*.wal", reopen)
 		}
 		o := Options{FS: mem, SegmentBytes: 4096, Meter: NewMeter()}
 		w, _, err := Open("/member/wal", Mark{}, o)
@@ -105,8 +106,8 @@ func TestOpenKeepsDataAfterTheEndIfItMayHaveBeenAcknowledged(t *testing.T) {
 		case c.noSync:
 			fsys = vfs.NoSync(mem)
 		case c.kept:
-			expectEachFailure(t, mem, vfs.OpRead, "*.wal", reopen)
-			g.Expect(reopen(newStrictFS(t, mem, vfs.Rule{Op: vfs.OpStat, Skip: 2, Name: "*.wal", Err: errDisk}))).To(MatchError(errDisk))
+			expectEachFailure(t, mem, vfstest.OpRead, "*.wal", reopen)
+			g.Expect(reopen(newStrictFS(t, mem, vfstest.Rule{Op: vfstest.OpStat, Skip: 2, Name: "*.wal", Err: errDisk}))).To(MatchError(errDisk))
 		}
 		must(t, reopen(fsys))
 		if c.kept {
@@ -147,12 +148,12 @@ func TestRepairIsLoggedAndKeepsASparseCopy(t *testing.T) {
 func TestFullDiskPreventsARepairOnlyIfTheRecordMayHaveBeenAcknowledged(t *testing.T) {
 	segment, offset := tornAfterStart(t)
 	g, mem := NewWithT(t), logOf(t, segment)
-	full := newStrictFS(t, mem, vfs.Rule{Op: vfs.OpWrite, Name: "*" + brokenSuffix, Err: syscall.ENOSPC})
+	full := newStrictFS(t, mem, vfstest.Rule{Op: vfstest.OpWrite, Name: "*" + brokenSuffix, Err: syscall.ENOSPC})
 	g.Expect(reopen(full)).To(MatchError(syscall.ENOSPC))
 	g.Expect(vfs.ReadFile(mem, segmentPath("/member/wal", 0, 0))).To(Equal(segment))
 
 	writeSynced(t, mem, "/member/wal", position{0, offset, logID([]byte("metadata"))}, nil)
-	for _, op := range []vfs.Op{vfs.OpOpen, vfs.OpWrite, vfs.OpClose} {
+	for _, op := range []vfstest.Op{vfstest.OpOpen, vfstest.OpWrite, vfstest.OpClose} {
 		expectEachFailure(t, mem, op, "*"+brokenSuffix, reopen)
 	}
 	g.Expect(reopen(full)).To(Succeed())
@@ -160,9 +161,9 @@ func TestFullDiskPreventsARepairOnlyIfTheRecordMayHaveBeenAcknowledged(t *testin
 }
 
 func TestOpenLogWorksWithoutFileSizes(t *testing.T) {
-	disk := newStrictFS(t, vfs.NewMem())
+	disk := newStrictFS(t, vfstest.NewMem())
 	w := create(t, disk, Options{SegmentBytes: 4096})
-	disk.Add(vfs.Rule{Op: vfs.OpStat, Err: errDisk})
+	disk.Add(vfstest.Rule{Op: vfstest.OpStat, Err: errDisk})
 	must(t, w.Append(state(1, 1, 3), entries(1, 3, 1)), w.Sync())
 	_, err := w.Cut()
 	must(t, err, w.CheckFiles(), w.Close())
@@ -171,10 +172,10 @@ func TestOpenLogWorksWithoutFileSizes(t *testing.T) {
 func TestCloseReportsEachFailure(t *testing.T) {
 	mem := logOf(t, logStart(t).buf)
 	for _, name := range []string{"*.wal", "*.tmp"} {
-		expectEachFailure(t, mem, vfs.OpClose, name, reopen)
+		expectEachFailure(t, mem, vfstest.OpClose, name, reopen)
 	}
-	expectEachFailure(t, mem, vfs.OpRemove, "*.tmp", reopen)
-	must(t, reopen(newStrictFS(t, mem, vfs.Rule{Op: vfs.OpPreallocate, Name: "*.tmp", Err: errDisk}))) // the spare was never needed
+	expectEachFailure(t, mem, vfstest.OpRemove, "*.tmp", reopen)
+	must(t, reopen(newStrictFS(t, mem, vfstest.Rule{Op: vfstest.OpPreallocate, Name: "*.tmp", Err: errDisk}))) // the spare was never needed
 }
 
 func TestClosedLogTouchesNoFiles(t *testing.T) {
@@ -185,11 +186,11 @@ func TestClosedLogTouchesNoFiles(t *testing.T) {
 }
 
 func TestFailedSyncInCloseDoesNotAdvanceThePosition(t *testing.T) {
-	g, disk := NewWithT(t), newStrictFS(t, vfs.NewMem())
+	g, disk := NewWithT(t), newStrictFS(t, vfstest.NewMem())
 	w := create(t, disk, Options{SegmentBytes: 4096})
 	before := w.syncedPosition()
 	must(t, w.Append(nil, entries(1, 3, 1)))
-	disk.Add(vfs.Rule{Op: vfs.OpSync, Name: "*.wal", Err: errDisk})
+	disk.Add(vfstest.Rule{Op: vfstest.OpSync, Name: "*.wal", Err: errDisk})
 	g.Expect(w.Close()).To(MatchError(errDisk))
 	g.Expect(w.syncedPosition()).To(Equal(before))
 	g.Expect(readSynced(w.dir, disk)).To(Equal(before))

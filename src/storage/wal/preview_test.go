@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 func TestPreviewIsUsedOnlyIfTheLogIsUnchanged(t *testing.T) {
@@ -13,7 +14,7 @@ func TestPreviewIsUsedOnlyIfTheLogIsUnchanged(t *testing.T) {
 		"append":      func(w *WAL) error { return w.Append(state(2, 2, 3), nil) },
 		"new segment": func(w *WAL) error { _, err := w.Cut(); return err },
 	} {
-		o := Options{FS: vfs.NoSync(vfs.NewMem()), SegmentBytes: 4096} // without a SyncedFile, which would tell
+		o := Options{FS: vfs.NoSync(vfstest.NewMem()), SegmentBytes: 4096} // without a SyncedFile, which would tell
 		w := create(t, o.FS, o)
 		must(t, w.Append(state(1, 1, 3), entries(1, 5, 1)), w.AppendSnapshot(mark(3, 1)), w.AppendSnapshot(mark(4, 1)))
 		p, err := ReadPreview(w.dir, mark(3, 1), o)
@@ -31,7 +32,7 @@ func TestPreviewIsUsedOnlyIfTheLogIsUnchanged(t *testing.T) {
 }
 
 func TestPurgeOlderKeepsWhatWasRead(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	o := Options{FS: mem, SegmentBytes: 4096}
 	w := create(t, mem, o)
 	for index := uint64(1); index <= 4; index++ { // a segment for each entry
@@ -54,7 +55,7 @@ func TestPurgeOlderKeepsWhatWasRead(t *testing.T) {
 }
 
 func TestPurgeOlderSyncsTheMarkAndReportsEachFailure(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	must(t, filled(t, mem, 20).Close())
 	p, err := ReadPreview("/member/wal", mark(12, 1), Options{FS: mem})
 	must(t, err)
@@ -62,10 +63,10 @@ func TestPurgeOlderSyncsTheMarkAndReportsEachFailure(t *testing.T) {
 		_, err := p.PurgeOlder(Options{FS: fsys})
 		return err
 	}
-	for _, op := range []vfs.Op{vfs.OpReadDir, vfs.OpLock, vfs.OpRemove, vfs.OpClose} {
+	for _, op := range []vfstest.Op{vfstest.OpReadDir, vfstest.OpLock, vfstest.OpRemove, vfstest.OpClose} {
 		expectEachFailure(t, mem, op, "", purge)
 	}
-	if syncs := expectEachFailure(t, mem, vfs.OpSync, "", purge); syncs != len(p.files) {
+	if syncs := expectEachFailure(t, mem, vfstest.OpSync, "", purge); syncs != len(p.files) {
 		t.Errorf("synced %d of the %d segments that were read", syncs, len(p.files))
 	}
 }

@@ -8,6 +8,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 func TestPurgeKeepsTheNewestFiles(t *testing.T) {
@@ -18,7 +19,7 @@ func TestPurgeKeepsTheNewestFiles(t *testing.T) {
 	g.Expect(Purge(dir, ".snap", 0, Options{})).To(BeEmpty(), "0 keeps all")
 	_, err := Purge(filepath.Join(dir, "missing"), ".snap", 1, Options{})
 	g.Expect(err).To(MatchError(fs.ErrNotExist))
-	removed, err := Purge(dir, ".snap", 1, Options{FS: vfs.NewFault(vfs.OS(), vfs.Rule{Op: vfs.OpRemove, Skip: 1, Err: errDisk})})
+	removed, err := Purge(dir, ".snap", 1, Options{FS: vfstest.NewFault(vfs.OS(), vfstest.Rule{Op: vfstest.OpRemove, Skip: 1, Err: errDisk})})
 	g.Expect(err).To(MatchError(errDisk))
 	g.Expect(removed).To(Equal([]string{"1.snap"}))
 	g.Expect(Purge(dir, ".snap", 1, Options{})).To(Equal([]string{"2.snap"}))
@@ -52,7 +53,7 @@ func TestPurgeSegmentsStopsAtOneThatIsLocked(t *testing.T) {
 }
 
 func TestLogWithoutSegmentsIsNeitherPurgedNorDamaged(t *testing.T) {
-	w := create(t, vfs.NewMem(), Options{SegmentBytes: 4096})
+	w := create(t, vfstest.NewMem(), Options{SegmentBytes: 4096})
 	must(t, w.options.FS.Remove(segmentPath(w.dir, 0, 0)), w.Scrub(unpaced))
 	NewWithT(t).Expect(w.Purged(0)).To(BeFalse())
 	NewWithT(t).Expect(w.CheckFiles()).NotTo(Succeed())

@@ -10,8 +10,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"quoin.dev/api/raftwire"
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/storage/raftwire"
 )
 
 // ErrGone means that the log lacks an entry: it was purged, or a snapshot from a leader took its place.

@@ -14,6 +14,7 @@ import (
 	"quoin.dev/pkg/rare"
 
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 // drain fails unless r returns a prefix of want. It returns its length and the error that follows it.
@@ -41,7 +42,7 @@ func newReader(t *testing.T, w *WAL, index uint64) *Reader {
 func TestReaderReturnsExactlyTheCommittedEntries(t *testing.T) {
 	for seed := range uint64(20) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		w := create(t, vfs.NewMem(), Options{SegmentBytes: 700})
+		w := create(t, vfstest.NewMem(), Options{SegmentBytes: 700})
 		var log []*raftpb.Entry
 		term, commit := uint64(1), uint64(0)
 		following := newReader(t, w, 1)
@@ -72,7 +73,7 @@ func TestReaderReturnsExactlyTheCommittedEntries(t *testing.T) {
 func TestReaderStopsAtAReceivedSnapshot(t *testing.T) {
 	for _, index := range []uint64{7, 20} { // within the entries that it replaces, and after them
 		for _, stateFirst := range []bool{false, true} {
-			w := create(t, vfs.NewMem(), Options{SegmentBytes: 300})
+			w := create(t, vfstest.NewMem(), Options{SegmentBytes: 300})
 			must(t, w.Append(state(1, 1, 3), entries(1, 5, 1)), w.Append(nil, entries(6, 10, 1)), w.Sync())
 			if stateFirst {
 				must(t, w.Append(state(2, 1, index), nil))
@@ -92,7 +93,7 @@ func TestReaderStopsAtAReceivedSnapshot(t *testing.T) {
 
 // tenEach returns a log with five full segments of ten entries, and an empty one.
 func tenEach(t *testing.T) (*WAL, []segment) {
-	w := create(t, vfs.NewMem(), Options{SegmentBytes: 300})
+	w := create(t, vfstest.NewMem(), Options{SegmentBytes: 300})
 	t.Cleanup(func() { must(t, w.Close()) })
 	for last := uint64(10); last <= 50; last += 10 {
 		must(t, w.Append(state(2, 1, last), entries(last-9, last, 2)), w.Sync())
@@ -165,7 +166,7 @@ func TestReaderInventsNoEntry(t *testing.T) {
 		"snapshot follows the last":   {1, receive(4, 1), 0},
 		"hole":                        {1, func(w *WAL) error { w.enc.entry(entry(5, 1, "")); return w.flush() }, 0},
 	} {
-		w := create(t, vfs.NewMem(), Options{SegmentBytes: 4096})
+		w := create(t, vfstest.NewMem(), Options{SegmentBytes: 4096})
 		must(t, w.Append(state(1, 1, 0), entries(1, 3, 1)), c.then(w), w.Sync())
 		if n, err := drain(t, newReader(t, w, c.from), entries(c.from, 3, 1)[:c.valid]); n != c.valid || !errors.Is(err, ErrGone) {
 			t.Errorf("%s: %d entries, then %v", name, n, err)
@@ -176,7 +177,7 @@ func TestReaderInventsNoEntry(t *testing.T) {
 
 func TestReaderCountsOverwrittenEntriesAsRare(t *testing.T) {
 	const reached = "wal: a reader skipped overwritten entries"
-	w := create(t, vfs.NewMem(), Options{SegmentBytes: 4096})
+	w := create(t, vfstest.NewMem(), Options{SegmentBytes: 4096})
 	must(t, w.Append(nil, entries(1, 3, 1)), w.Append(state(2, 1, 4), entries(3, 4, 2)), w.Sync())
 	before := rare.Counts()[reached]
 	n, _ := drain(t, newReader(t, w, 1), append(entries(1, 2, 1), entries(3, 4, 2)...))
@@ -207,7 +208,7 @@ func TestReaderIgnoresASegmentThatIsBeingInstalled(t *testing.T) {
 
 func TestReaderAtTheEndTellsACutFromATruncation(t *testing.T) {
 	for lostBytes := range int64(2) {
-		w := create(t, vfs.NewMem(), Options{SegmentBytes: 4096})
+		w := create(t, vfstest.NewMem(), Options{SegmentBytes: 4096})
 		must(t, w.Append(state(1, 1, 3), entries(1, 3, 1)), w.Sync())
 		r, end := newReader(t, w, 1), w.offset
 		_, _ = drain(t, r, entries(1, 3, 1))

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"quoin.dev/api/raftwire"
+	"quoin.dev/storage/raftwire"
 )
 
 type recordType byte

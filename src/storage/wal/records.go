@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"quoin.dev/api/raftwire"
+	"quoin.dev/storage/raftwire"
 )
 
 // Record is one record of a segment. Only the field for its type is set; a checksum record sets none. All fields are valid

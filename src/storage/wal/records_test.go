@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 // listed renders every record as one word.
@@ -37,7 +38,7 @@ func listed(t *testing.T, fsys vfs.FS) (string, *Torn, error) {
 
 // The listing shows what was overwritten, too, and the head of every segment.
 func TestRecordsAreListedAsTheyStand(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	w := create(t, fsys, Options{SegmentBytes: 320})
 	must(t, w.Append(state(1, 1, 1), entries(1, 3, 1)), w.Sync())
 	must(t, w.Append(state(2, 1, 2), entries(2, 3, 2)), w.Sync(), w.AppendSnapshot(mark(2, 2)))
@@ -53,7 +54,7 @@ func TestRecordsAreListedAsTheyStand(t *testing.T) {
 
 // Whatever is readable is listed before the end is reported, which is an error only if no crash can leave it.
 func TestRecordsUpToTheFault(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	w := create(t, fsys, Options{SegmentBytes: 4096})
 	must(t, w.Append(state(1, 1, 1), entries(1, 2, 1)), w.Sync())
 	end := w.offset
@@ -72,7 +73,7 @@ func TestRecordsUpToTheFault(t *testing.T) {
 }
 
 func TestRecordsPassesErrorsOn(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	must(t, create(t, fsys, Options{}).Close())
 	enough := errors.New("enough")
 	if _, err := Records("/member/wal", Options{FS: fsys}, func(Record) error { return enough }); !errors.Is(err, enough) {

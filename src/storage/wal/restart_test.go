@@ -6,6 +6,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 func TestRestartIsAtomic(t *testing.T) {
@@ -17,10 +18,10 @@ func TestRestartIsAtomic(t *testing.T) {
 		return w.Restart(mark(9, 2))
 	}
 	for step, done := 0, false; !done; step++ {
-		g, mem := NewWithT(t), vfs.NewMem()
+		g, mem := NewWithT(t), vfstest.NewMem()
 		w := create(t, mem, Options{SegmentBytes: 4096})
 		must(t, w.Append(state(1, 1, 2), entries(1, 3, 1)), w.Close())
-		done = restart(vfs.NewFault(mem, vfs.Rule{Skip: step, Err: errDisk})) == nil
+		done = restart(vfstest.NewFault(mem, vfstest.Rule{Skip: step, Err: errDisk})) == nil
 		for _, keep := range []bool{false, true} {
 			after := mem.PowerCut(func() bool { return keep })
 			marks, err := Marks("/member/wal", Options{FS: after})
@@ -39,7 +40,7 @@ func TestRestartIsAtomic(t *testing.T) {
 }
 
 func TestRestartedLogNeedsNoEarlierSegment(t *testing.T) {
-	g, mem := NewWithT(t), vfs.NewMem()
+	g, mem := NewWithT(t), vfstest.NewMem()
 	w := create(t, mem, Options{SegmentBytes: 4096})
 	must(t, w.Append(state(1, 1, 2), entries(1, 3, 1)))
 	g.Expect(w.Restart(mark(3, 2))).NotTo(Succeed(), "the log has that index")

@@ -12,6 +12,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 // salvage returns the indexes of the entries and the gaps. Every entry must be right, and a gap must precede every skipped index.
@@ -46,7 +47,7 @@ func TestSalvage(t *testing.T) {
 	first, err := mem.Stat(segments[0].path)
 	must(t, err)
 	for i, end := range []int64{first.Size(), w.offset} {
-		eachDamage(t, mem, segments[i].path, end, func(name string, after *vfs.Mem) {
+		eachDamage(t, mem, segments[i].path, end, func(name string, after *vfstest.Mem) {
 			if name == "deleted" && i == 0 {
 				return // as if purged
 			}
@@ -78,8 +79,8 @@ func TestSalvageReadError(t *testing.T) {
 	g := NewWithT(t)
 	mem, _, segments := zerosLog(t)
 	name := segments[0].path[len("/member/wal/"):]
-	whole, block := vfs.Rule{Op: vfs.OpRead, Name: name, Times: 1, Err: syscall.EIO}, vfs.Rule{Op: vfs.OpRead, Name: name, Skip: 2, Times: 1, Err: syscall.EIO}
-	indexes, gaps := salvage(t, "read error", vfs.NewFault(mem, whole, block))
+	whole, block := vfstest.Rule{Op: vfstest.OpRead, Name: name, Times: 1, Err: syscall.EIO}, vfstest.Rule{Op: vfstest.OpRead, Name: name, Skip: 2, Times: 1, Err: syscall.EIO}
+	indexes, gaps := salvage(t, "read error", vfstest.NewFault(mem, whole, block))
 	g.Expect(gaps).To(ConsistOf(HaveField("Reason", ContainSubstring("cannot read it"))))
 	g.Expect(len(indexes)).To(BeNumerically(">=", zerosEntries-5))
 }
@@ -116,7 +117,7 @@ func salvaged(t *testing.T, fsys vfs.FS) (lost []uint64, gaps []Gap, records int
 
 func TestSalvageReportsExactlyWhatIsLost(t *testing.T) {
 	w, segments := tenEach(t)
-	mem, path, newest := w.options.FS.(*vfs.Mem), segments[1].path, segments[5].path
+	mem, path, newest := w.options.FS.(*vfstest.Mem), segments[1].path, segments[5].path
 	at := map[uint64]int64{} // offsets of entries
 	_, err := Records(w.dir, w.options, func(r Record) error {
 		at[r.Entry.GetIndex()] = r.Offset
@@ -128,10 +129,10 @@ func TestSalvageReportsExactlyWhatIsLost(t *testing.T) {
 	flip := func(offset int64) func(*strictFS) {
 		return func(d *strictFS) { overwrite(t, d, path, offset, []byte{original[offset] ^ 1}) }
 	}
-	fail := func(op vfs.Op) func(*strictFS) {
-		return func(d *strictFS) { d.Add(vfs.Rule{Op: op, Name: filepath.Base(path), Err: syscall.EIO}) }
+	fail := func(op vfstest.Op) func(*strictFS) {
+		return func(d *strictFS) { d.Add(vfstest.Rule{Op: op, Name: filepath.Base(path), Err: syscall.EIO}) }
 	}
-	unreadable := func(op vfs.Op) []Gap {
+	unreadable := func(op vfstest.Op) []Gap {
 		return []Gap{{Path: path, Reason: fmt.Sprintf("cannot read it: %s %s: %v", op, path, syscall.EIO)}}
 	}
 	damaged := func(from, to int64) []Gap {
@@ -150,8 +151,8 @@ func TestSalvageReportsExactlyWhatIsLost(t *testing.T) {
 		"head":                {flip(at[13] + lengthBytes), 2, 2, damaged(at[13], at[15])},
 		"head of the segment": {flip(lengthBytes), 0, 1, damaged(0, metadataOffset)},
 		"length":              {flip(at[13]), 0, 0, nil},
-		"open fails":          {fail(vfs.OpOpen), 10, full, unreadable(vfs.OpOpen)},
-		"reads fail":          {fail(vfs.OpRead), 10, full, unreadable(vfs.OpRead)},
+		"open fails":          {fail(vfstest.OpOpen), 10, full, unreadable(vfstest.OpOpen)},
+		"reads fail":          {fail(vfstest.OpRead), 10, full, unreadable(vfstest.OpRead)},
 		"purged":              {func(d *strictFS) { must(t, d.Remove(segments[0].path)) }, 10, full, nil},
 		"missing segments": {
 			func(d *strictFS) { must(t, d.Remove(path), d.Remove(segments[2].path)) },
@@ -173,7 +174,7 @@ func TestSalvageReportsExactlyWhatIsLost(t *testing.T) {
 		"read error, then damage": {
 			func(d *strictFS) {
 				flip(at[13] + 30)(d)
-				d.Add(vfs.Rule{Op: vfs.OpOpen, Name: filepath.Base(segments[0].path), Err: syscall.EIO})
+				d.Add(vfstest.Rule{Op: vfstest.OpOpen, Name: filepath.Base(segments[0].path), Err: syscall.EIO})
 			},
 			11, full + 1, append([]Gap{{
 				Path: segments[0].path, Reason: fmt.Sprintf("cannot read it: open %s: %v", segments[0].path, syscall.EIO),
@@ -191,7 +192,7 @@ func TestSalvageReportsExactlyWhatIsLost(t *testing.T) {
 // Unlike an I/O error, these failures say nothing about the data.
 func TestSalvageReportsFailuresThatAreNotDamage(t *testing.T) {
 	mem := logOf(t, logStart(t).buf)
-	for op, name := range map[vfs.Op]string{vfs.OpReadDir: "", vfs.OpOpen: "*.wal", vfs.OpStat: "*.wal"} {
+	for op, name := range map[vfstest.Op]string{vfstest.OpReadDir: "", vfstest.OpOpen: "*.wal", vfstest.OpStat: "*.wal"} {
 		expectEachFailure(t, mem, op, name, func(fsys vfs.FS) error {
 			return Salvage("/member/wal", Options{FS: fsys}, func(Record) error { return nil }, func(Gap) error { return nil })
 		})
@@ -203,7 +204,7 @@ func TestSalvageStopsAtTheFirstErrorOfACallback(t *testing.T) {
 	w, segments := tenEach(t)
 	overwrite(t, w.options.FS, segments[0].path, 200, []byte("changed"))
 	disk, enough := newStrictFS(t, w.options.FS), errors.New("enough")
-	reads, stopped := disk.count(vfs.OpRead, "*.wal"), false
+	reads, stopped := disk.count(vfstest.OpRead, "*.wal"), false
 	g.Expect(Salvage(w.dir, Options{FS: disk}, func(Record) error {
 		g.Expect(stopped).To(BeFalse(), "a record followed the error")
 		return nil

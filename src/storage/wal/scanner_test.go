@@ -14,8 +14,9 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"quoin.dev/api/raftwire"
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
+	"quoin.dev/storage/raftwire"
 )
 
 // ending is what follows the valid records of a segment. newest and older are how it is classified in the newest segment and in one that
@@ -80,7 +81,7 @@ func endings(start *encoder) map[string]ending {
 func TestOnlyACrashInTheNewestSegmentPassesForTorn(t *testing.T) {
 	start := logStart(t)
 	start.entry(entry(1, 1, "value"))
-	classify := func(mem *vfs.Mem) string {
+	classify := func(mem *vfstest.Mem) string {
 		_, torn, err := listed(t, newStrictFS(t, mem))
 		path, offset := segmentPath("/member/wal", 0, 0), int64(len(start.buf))
 		if d, ok := errors.AsType[*DamageError](err); ok && d.Path == path && d.Offset == offset {
@@ -110,7 +111,7 @@ func TestOnlyACrashInTheNewestSegmentPassesForTorn(t *testing.T) {
 func TestEachFailedReadIsReported(t *testing.T) {
 	start := logStart(t)
 	for _, e := range endings(start) {
-		expectEachFailure(t, logOf(t, slices.Concat(start.buf, e.bytes)), vfs.OpRead, "*.wal", func(fsys vfs.FS) error {
+		expectEachFailure(t, logOf(t, slices.Concat(start.buf, e.bytes)), vfstest.OpRead, "*.wal", func(fsys vfs.FS) error {
 			err := readers["Read"](fsys)
 			if d, _ := errors.AsType[*DamageError](err); errors.Is(err, errDisk) && d.Reason != "cannot read it: "+errDisk.Error() {
 				t.Errorf("the reason is %q", d.Reason)
@@ -127,8 +128,8 @@ func TestReadersReportEachFailure(t *testing.T) {
 	for name, read := range readers {
 		t.Run(name, func(t *testing.T) {
 			must(t, read(mem))
-			expectEachFailure(t, mem, vfs.OpReadDir, "", read)
-			for _, op := range []vfs.Op{vfs.OpOpen, vfs.OpStat, vfs.OpRead, vfs.OpClose} {
+			expectEachFailure(t, mem, vfstest.OpReadDir, "", read)
+			for _, op := range []vfstest.Op{vfstest.OpOpen, vfstest.OpStat, vfstest.OpRead, vfstest.OpClose} {
 				expectEachFailure(t, mem, op, "*.wal", read)
 			}
 		})
@@ -137,8 +138,8 @@ func TestReadersReportEachFailure(t *testing.T) {
 
 func TestTruncationDuringAReadIsNotTheEnd(t *testing.T) {
 	mem := logOf(t, logStart(t).buf)
-	shrink := vfs.Rule{Op: vfs.OpRead, Name: "*.wal", Do: func() { truncate(t, mem, segmentPath("/member/wal", 0, 0), 0) }}
-	NewWithT(t).Expect(readers["Marks"](vfs.NewFault(mem, shrink))).To(MatchError(io.ErrUnexpectedEOF))
+	shrink := vfstest.Rule{Op: vfstest.OpRead, Name: "*.wal", Do: func() { truncate(t, mem, segmentPath("/member/wal", 0, 0), 0) }}
+	NewWithT(t).Expect(readers["Marks"](vfstest.NewFault(mem, shrink))).To(MatchError(io.ErrUnexpectedEOF))
 }
 
 func TestEachSegmentNeedsTheHeaderOfItsLog(t *testing.T) {
@@ -170,7 +171,7 @@ func TestRecordsThatCannotBeDecodedAreDamage(t *testing.T) {
 		{typeState, append([]byte{8}, bytes.Repeat([]byte{0xff}, 11)...), "not a hard state"},
 		{typeSnapshot, []byte{8, 1}, "not a snapshot record"},
 	} {
-		g, w := NewWithT(t), create(t, vfs.NewMem(), Options{SegmentBytes: 4096})
+		g, w := NewWithT(t), create(t, vfstest.NewMem(), Options{SegmentBytes: 4096})
 		change := &raftpb.Entry{Type: raftpb.EntryConfChangeV2.Enum(), Index: new(uint64(1)), Term: new(uint64(1)), Data: []byte("change")}
 		must(t, w.Append(nil, []*raftpb.Entry{change}))
 		want := &DamageError{segmentPath(w.dir, 0, 0), w.offset, c.reason}

@@ -7,7 +7,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/pkg/damage"
-	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 func unpaced(int) error { return nil }
@@ -38,7 +38,7 @@ func TestScrubAndHeal(t *testing.T) {
 
 // TestScrubWhileWriting: appends, new segments and purges during a pass are not damage.
 func TestScrubWhileWriting(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	o := Options{FS: mem, SegmentBytes: 400}
 	w := filled(t, mem, 20)
 	defer w.Close()
@@ -55,7 +55,7 @@ func TestScrubWhileWriting(t *testing.T) {
 
 // A local snapshot may finish after a newer one has arrived from the leader.
 func TestOlderMarkDoesNotHideANewerOne(t *testing.T) {
-	w := filled(t, vfs.NewMem(), 20)
+	w := filled(t, vfstest.NewMem(), 20)
 	defer w.Close()
 	last := w.last
 	must(t, w.Append(state(w.state.term, 1, last), nil), w.AppendSnapshot(mark(last, 1)), w.AppendSnapshot(mark(last-1, 1)))
@@ -63,19 +63,19 @@ func TestOlderMarkDoesNotHideANewerOne(t *testing.T) {
 }
 
 func TestScrubListsAgainBeforeItReportsAMissingSegment(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	disk := newStrictFS(t, mem)
 	w := filled(t, disk, 20)
 	defer w.Close()
 	segments, err := listSegments(w.dir, mem)
 	must(t, err, mem.Remove(segments[1].path))
 	NewWithT(t).Expect(w.Scrub(unpaced)).To(MatchError(ErrMissingSegment))
-	disk.Add(vfs.Rule{Op: vfs.OpReadDir, Skip: 1, Times: 1, Do: func() { must(t, mem.Remove(segments[0].path)) }})
+	disk.Add(vfstest.Rule{Op: vfstest.OpReadDir, Skip: 1, Times: 1, Do: func() { must(t, mem.Remove(segments[0].path)) }})
 	must(t, w.Scrub(unpaced))
 }
 
 func TestScrubReadsLittleAtATime(t *testing.T) {
-	w := create(t, vfs.NewMem(), Options{SegmentBytes: 4096})
+	w := create(t, vfstest.NewMem(), Options{SegmentBytes: 4096})
 	defer w.Close()
 	largest := 0
 	must(t, appendBytes(w, 3*scrubReadBytes), w.Sync(), w.Scrub(func(bytes int) error {
@@ -86,7 +86,7 @@ func TestScrubReadsLittleAtATime(t *testing.T) {
 }
 
 func TestCutOfAFailedLogChangesNothing(t *testing.T) {
-	g, w := NewWithT(t), create(t, vfs.NewMem(), Options{SegmentBytes: 4096})
+	g, w := NewWithT(t), create(t, vfstest.NewMem(), Options{SegmentBytes: 4096})
 	failure := w.Append(nil, entries(2, 2, 1))
 	_, err := w.Cut()
 	g.Expect(err).To(MatchError(failure))

@@ -12,6 +12,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 // filled returns a log of many small segments with one entry per sync.
@@ -29,7 +30,7 @@ func filled(t *testing.T, fsys vfs.FS, n uint64) *WAL {
 
 func TestSegments(t *testing.T) {
 	g := NewWithT(t)
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	w := filled(t, mem, 20)
 	must(t, w.Close())
 	list, err := listSegments("/member/wal", mem)
@@ -74,7 +75,7 @@ func TestSegmentNames(t *testing.T) {
 
 // TestRelease: Purge deletes what nobody needs any more and nothing else, on a real file system with real locks.
 func TestRelease(t *testing.T) {
-	for _, fsys := range []vfs.FS{vfs.OS(), vfs.NewMem()} {
+	for _, fsys := range []vfs.FS{vfs.OS(), vfstest.NewMem()} {
 		t.Run(fmt.Sprintf("%T", fsys), func(t *testing.T) {
 			g := NewWithT(t)
 			dir := filepath.Join(t.TempDir(), "member", "wal")
@@ -134,19 +135,19 @@ func TestModes(t *testing.T) {
 // TestCreateAtTheRootOfAVolume: a disk of its own for the log is mounted on the directory, which can then be neither renamed nor removed.
 func TestCreateAtTheRootOfAVolume(t *testing.T) {
 	g := NewWithT(t)
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	must(t, mem.MkdirAll("/member/wal/lost+found", 0o700))
-	busy := vfs.Rule{Op: vfs.OpRemove, Name: "wal", Times: 100, Err: errors.New("device or resource busy")}
+	busy := vfstest.Rule{Op: vfstest.OpRemove, Name: "wal", Times: 100, Err: errors.New("device or resource busy")}
 	onto := busy
-	onto.Op = vfs.OpRename
-	mounted := vfs.NewFault(mem, busy, onto)
+	onto.Op = vfstest.OpRename
+	mounted := vfstest.NewFault(mem, busy, onto)
 	w, err := Create("/member/wal", []byte("metadata"), Options{FS: mounted, SegmentBytes: 2000})
 	must(t, err, w.Close())
 	g.Expect(names(t, mem, "/member/wal")).To(ContainElements("lost+found", "0000000000000000-0000000000000000.wal"))
 }
 
 func TestOlderSegmentsAreReadOnlyToLookForAMark(t *testing.T) {
-	g, mem := NewWithT(t), vfs.NewMem()
+	g, mem := NewWithT(t), vfstest.NewMem()
 	must(t, filled(t, mem, 20).Close())
 	segments, err := listSegments("/member/wal", mem)
 	must(t, err)
@@ -155,10 +156,10 @@ func TestOlderSegmentsAreReadOnlyToLookForAMark(t *testing.T) {
 		return err
 	}
 	disk := newStrictFS(t, mem)
-	opens := disk.count(vfs.OpOpen, "*.wal")
+	opens := disk.count(vfstest.OpOpen, "*.wal")
 	g.Expect(try(disk, mark(1, 1))).To(MatchError(ErrMarkNotFound))
 	g.Expect(opens.Load()).To(BeEquivalentTo(len(segments)), "no segment is older, so each is read once")
-	g.Expect(try(vfs.NewFault(mem, vfs.Rule{Op: vfs.OpReadDir, Skip: 1, Err: errDisk}), mark(17, 1))).To(MatchError(ErrMarkNotFound))
+	g.Expect(try(vfstest.NewFault(mem, vfstest.Rule{Op: vfstest.OpReadDir, Skip: 1, Err: errDisk}), mark(17, 1))).To(MatchError(ErrMarkNotFound))
 
 	must(t, mem.Remove(segments[1].path))
 	g.Expect(try(mem, mark(16, 1))).To(Succeed())

@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 const (
@@ -25,9 +26,9 @@ const (
 )
 
 // zerosLog returns an open log of two segments in which every value contains a sector of zeros.
-func zerosLog(t *testing.T) (mem *vfs.Mem, w *WAL, segments []segment) {
+func zerosLog(t *testing.T) (mem *vfstest.Mem, w *WAL, segments []segment) {
 	t.Helper()
-	mem = vfs.NewMem()
+	mem = vfstest.NewMem()
 	w = create(t, mem, Options{SegmentBytes: zerosSegmented})
 	t.Cleanup(func() { _ = w.Close() })
 	for i := uint64(1); i <= zerosEntries; i++ {
@@ -49,14 +50,14 @@ func truncate(t *testing.T, fsys vfs.FS, path string, size int64) {
 }
 
 // afterKill returns a copy of all files as the next process sees them.
-func afterKill(mem *vfs.Mem) *vfs.Mem { return mem.PowerCut(func() bool { return true }) }
+func afterKill(mem *vfstest.Mem) *vfstest.Mem { return mem.PowerCut(func() bool { return true }) }
 
 // eachDamage calls check with copies of a log, each damaged in one way that leaves the same bytes as a power cut could.
-func eachDamage(t *testing.T, mem *vfs.Mem, path string, end int64, check func(name string, damaged *vfs.Mem)) {
+func eachDamage(t *testing.T, mem *vfstest.Mem, path string, end int64, check func(name string, damaged *vfstest.Mem)) {
 	t.Helper()
 	original, err := vfs.ReadFile(mem, path)
 	must(t, err)
-	try := func(name string, harm func(*vfs.Mem)) {
+	try := func(name string, harm func(*vfstest.Mem)) {
 		after := afterKill(mem)
 		harm(after)
 		check(name, after)
@@ -64,21 +65,21 @@ func eachDamage(t *testing.T, mem *vfs.Mem, path string, end int64, check func(n
 	for at := int64(0); at < end; at += sectorBytes {
 		for _, n := range []int64{sectorBytes, 4096} {
 			if !allZero(original[at:min(at+n, end)]) {
-				try(fmt.Sprintf("%d zeros at %d", n, at), func(m *vfs.Mem) { overwrite(t, m, path, at, make([]byte, min(n, end-at))) })
+				try(fmt.Sprintf("%d zeros at %d", n, at), func(m *vfstest.Mem) { overwrite(t, m, path, at, make([]byte, min(n, end-at))) })
 			}
 		}
 		if i := bytes.Index(original[at:min(at+sectorBytes, end)], []byte("first")); i >= 0 {
-			try(fmt.Sprint("flip after ", at), func(m *vfs.Mem) { overwrite(t, m, path, at+int64(i), []byte("g")) })
+			try(fmt.Sprint("flip after ", at), func(m *vfstest.Mem) { overwrite(t, m, path, at+int64(i), []byte("g")) })
 		}
-		try(fmt.Sprint("truncated to ", at), func(m *vfs.Mem) { truncate(t, m, path, at) })
+		try(fmt.Sprint("truncated to ", at), func(m *vfstest.Mem) { truncate(t, m, path, at) })
 	}
-	try("deleted", func(m *vfs.Mem) { must(t, m.Remove(path)) })
+	try("deleted", func(m *vfstest.Mem) { must(t, m.Remove(path)) })
 }
 
 // TestSyncedRecordsAreNeverTorn: every reader reports damage to the newest segment, and Open changes nothing.
 func TestSyncedRecordsAreNeverTorn(t *testing.T) {
 	mem, w, segments := zerosLog(t)
-	eachDamage(t, mem, segments[1].path, w.offset, func(name string, after *vfs.Mem) {
+	eachDamage(t, mem, segments[1].path, w.offset, func(name string, after *vfstest.Mem) {
 		o, before := Options{FS: after, SegmentBytes: zerosSegmented}, content(t, after)
 		_, readErr := Read("/member/wal", Mark{}, o)
 		_, marksErr := Marks("/member/wal", o)
@@ -123,7 +124,7 @@ func TestSyncedFileNeverCondemns(t *testing.T) {
 	w.bound.write(9, 9)
 	g.Expect(read(t, mem, Mark{}).Entries).To(HaveLen(zerosEntries))
 
-	faulty := vfs.NewFault(afterKill(mem), vfs.Rule{Name: SyncedFile, Err: syscall.EIO})
+	faulty := vfstest.NewFault(afterKill(mem), vfstest.Rule{Name: SyncedFile, Err: syscall.EIO})
 	again, _, err := Open("/member/wal", Mark{}, Options{FS: faulty, SegmentBytes: zerosSegmented})
 	must(t, err)
 	must(t, again.Append(nil, entries(zerosEntries+1, zerosEntries+1, 1)), again.Sync(), again.SyncBound(), again.Close())
@@ -138,7 +139,7 @@ func TestCreateRemovesSyncedFile(t *testing.T) {
 
 // TestNoSyncClaimsNothing: without fsync, a power cut may lose any record.
 func TestNoSyncClaimsNothing(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	w := create(t, vfs.NoSync(mem), Options{SegmentBytes: 4096})
 	must(t, w.Append(nil, entries(1, 3, 1)), w.Sync(), w.Close())
 	NewWithT(t).Expect(readSynced("/member/wal", mem)).To(BeZero())
@@ -147,14 +148,14 @@ func TestNoSyncClaimsNothing(t *testing.T) {
 func TestErrorsAboutDamage(t *testing.T) {
 	g := NewWithT(t)
 	mem, _, segments := zerosLog(t)
-	try := func(from Mark, rules ...vfs.Rule) error {
-		_, err := Read("/member/wal", from, Options{FS: vfs.NewFault(mem, rules...)})
+	try := func(from Mark, rules ...vfstest.Rule) error {
+		_, err := Read("/member/wal", from, Options{FS: vfstest.NewFault(mem, rules...)})
 		return err
 	}
 	isDamage := WithTransform(damage.As, HaveField("Kind", damage.WAL))
-	g.Expect(try(Mark{}, vfs.Rule{Op: vfs.OpRead, Name: "*.wal", Err: syscall.EIO})).To(And(isDamage, MatchError(syscall.EIO)))
-	g.Expect(try(Mark{}, vfs.Rule{Op: vfs.OpOpen, Name: "*.wal", Err: syscall.EIO})).To(isDamage)
-	g.Expect(damage.As(try(Mark{}, vfs.Rule{Op: vfs.OpOpen, Name: "*.wal", Err: syscall.EMFILE}))).To(BeNil())
+	g.Expect(try(Mark{}, vfstest.Rule{Op: vfstest.OpRead, Name: "*.wal", Err: syscall.EIO})).To(And(isDamage, MatchError(syscall.EIO)))
+	g.Expect(try(Mark{}, vfstest.Rule{Op: vfstest.OpOpen, Name: "*.wal", Err: syscall.EIO})).To(isDamage)
+	g.Expect(damage.As(try(Mark{}, vfstest.Rule{Op: vfstest.OpOpen, Name: "*.wal", Err: syscall.EMFILE}))).To(BeNil())
 	g.Expect(try(mark(3, 1))).To(And(isDamage, MatchError(ErrMarkNotFound)))
 	must(t, mem.Remove(segments[0].path))
 	g.Expect(try(Mark{})).To(And(isDamage, MatchError(ErrMissingSegment)))
@@ -178,13 +179,13 @@ func TestDamageBeforeTheSyncedPositionKeepsItsReason(t *testing.T) {
 
 func TestOpenWarnsIfItCannotWriteSyncedFile(t *testing.T) {
 	logger, logs := observed()
-	disk := vfs.NewFault(vfs.NewMem(), vfs.Rule{Op: vfs.OpOpen, Name: SyncedFile, Err: syscall.ENOSPC})
+	disk := vfstest.NewFault(vfstest.NewMem(), vfstest.Rule{Op: vfstest.OpOpen, Name: SyncedFile, Err: syscall.ENOSPC})
 	must(t, create(t, disk, Options{SegmentBytes: 4096, Logger: logger}).Close())
 	NewWithT(t).Expect(logs.All()).To(HaveExactElements(HaveField("Message", HavePrefix("cannot record how far the WAL is synced"))))
 }
 
 func TestNoStampWithoutACreationTime(t *testing.T) {
-	mem, dir := vfs.NewMem(), t.TempDir() // the operating system knows no file in it
+	mem, dir := vfstest.NewMem(), t.TempDir() // the operating system knows no file in it
 	w, err := Create(dir, nil, Options{FS: mem, SegmentBytes: 4096})
 	must(t, err)
 	defer w.Close()

@@ -11,8 +11,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"quoin.dev/api/walpb"
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
+	"quoin.dev/storage/walpb"
 )
 
 // TestFrameTwin compares frames with what generated code makes of walpb.Record.
@@ -55,7 +56,7 @@ func TestFrameTwin(t *testing.T) {
 
 func TestReopenAppend(t *testing.T) {
 	g := NewWithT(t)
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	m := NewMeter()
 	w := create(t, mem, Options{Meter: m})
 	g.Expect(Exists("/member/wal", mem)).To(BeTrue())
@@ -84,7 +85,7 @@ func TestReopenAppend(t *testing.T) {
 // TestOverwrite: an entry drops those that stood at its index and after.
 func TestOverwrite(t *testing.T) {
 	g := NewWithT(t)
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	w := create(t, mem, Options{})
 	must(t, w.Append(state(1, 1, 2), entries(1, 6, 1)), w.Append(state(2, 1, 3), entries(3, 4, 2)), w.Sync())
 	g.Expect(summary(read(t, mem, Mark{}))).To(Equal("{2 1 3} 1/1 2/1 3/2 4/2"))
@@ -98,7 +99,7 @@ func TestOverwrite(t *testing.T) {
 // TestOverwriteBeforeMark: entries after the mark are void when the log was cut before it since.
 func TestOverwriteBeforeMark(t *testing.T) {
 	g := NewWithT(t)
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	w := create(t, mem, Options{})
 	must(t, w.Append(state(1, 1, 1), entries(1, 6, 1)), w.Append(state(2, 1, 3), entries(2, 3, 2)), w.AppendSnapshot(mark(3, 2)), w.Close())
 	g.Expect(summary(read(t, mem, mark(3, 2)))).To(Equal("{2 1 3}"))
@@ -107,7 +108,7 @@ func TestOverwriteBeforeMark(t *testing.T) {
 // TestSnapshotFromLeader: raft drops the log when it takes a snapshot that the log does not lead to.
 func TestSnapshotFromLeader(t *testing.T) {
 	g := NewWithT(t)
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	w := create(t, mem, Options{})
 	must(t, w.Append(state(1, 1, 2), entries(1, 6, 1)), w.AppendSnapshot(mark(4, 3)))
 	g.Expect(Marks("/member/wal", Options{FS: mem})).To(HaveLen(1), "etcd#11888: killed before the hard state that commits it")
@@ -129,7 +130,7 @@ func TestSnapshotFromLeader(t *testing.T) {
 
 func TestMarks(t *testing.T) {
 	g := NewWithT(t)
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	w := create(t, mem, Options{SegmentBytes: 300})
 	g.Expect(w.AppendSnapshot(Mark{Index: 3, Term: 1})).To(MatchError(ErrNoConfState))
 	for i := uint64(1); i <= 20; i++ {
@@ -170,7 +171,7 @@ func TestAppendRefuses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := NewWithT(t)
-			w := create(t, vfs.NewMem(), Options{})
+			w := create(t, vfstest.NewMem(), Options{})
 			must(t, w.Append(state(2, 1, 1), entries(1, 2, 1)))
 			err := try(w)
 			g.Expect(err).To(HaveOccurred())
@@ -183,7 +184,7 @@ func TestAppendRefuses(t *testing.T) {
 }
 
 func TestEntriesKeepTheirData(t *testing.T) {
-	w := create(t, vfs.NewMem(), Options{SegmentBytes: 4096})
+	w := create(t, vfstest.NewMem(), Options{SegmentBytes: 4096})
 	var want []*raftpb.Entry
 	for i, size := range []int{1, 0, 100, arenaPieceMax, arenaPieceMax + 1, 100, arenaBytes + 1, 100} {
 		e := entry(uint64(i+1), 1, strings.Repeat(string(rune('a'+i)), size))
@@ -201,14 +202,14 @@ func TestEntriesKeepTheirData(t *testing.T) {
 }
 
 func TestRepeatedSnapshotRecordKeepsLaterEntries(t *testing.T) {
-	w := create(t, vfs.NewMem(), Options{SegmentBytes: 4096})
+	w := create(t, vfstest.NewMem(), Options{SegmentBytes: 4096})
 	must(t, w.AppendSnapshot(mark(3, 2)), w.Append(state(2, 1, 3), entries(4, 5, 2)), w.AppendSnapshot(mark(3, 2)), w.Close())
 	NewWithT(t).Expect(summary(read(t, w.options.FS, mark(3, 2)))).To(Equal("{2 1 3} 4/2 5/2"))
 }
 
 func TestCommittedSnapshotEndsTheOldLogUnlessItsEntryFollows(t *testing.T) {
 	for _, next := range []uint64{4, 5} {
-		g, w := NewWithT(t), create(t, vfs.NewMem(), Options{SegmentBytes: 4096})
+		g, w := NewWithT(t), create(t, vfstest.NewMem(), Options{SegmentBytes: 4096})
 		must(t, w.Append(nil, entries(1, 3, 1)), w.AppendSnapshot(mark(4, 2)), w.Append(state(2, 1, 4), nil))
 		must(t, w.Append(nil, entries(next, 5, 2)), w.Close())
 		if next == 4 {
@@ -220,14 +221,14 @@ func TestCommittedSnapshotEndsTheOldLogUnlessItsEntryFollows(t *testing.T) {
 }
 
 func TestAppendSnapshotRefusesOnlyMarksThatCannotBeRead(t *testing.T) {
-	g, w := NewWithT(t), create(t, vfs.NewMem(), Options{SegmentBytes: 4096})
+	g, w := NewWithT(t), create(t, vfstest.NewMem(), Options{SegmentBytes: 4096})
 	g.Expect(w.AppendSnapshot(mark(3, 0))).To(MatchError(errMark))
 	must(t, w.AppendSnapshot(Mark{}), w.Close())
 	g.Expect(Marks(w.dir, w.options)).To(HaveLen(2))
 }
 
 func TestIdleLogDoesNoIO(t *testing.T) {
-	disk := newStrictFS(t, vfs.NewMem())
+	disk := newStrictFS(t, vfstest.NewMem())
 	w := create(t, disk, Options{SegmentBytes: 4096})
 	must(t, w.Append(state(1, 1, 0), nil), w.Sync(), w.SyncBound())
 	segment, bound := disk.count("", "*.wal"), disk.count("", SyncedFile)
@@ -237,7 +238,7 @@ func TestIdleLogDoesNoIO(t *testing.T) {
 }
 
 func TestEncodeBufferIsBounded(t *testing.T) {
-	g, disk, m := NewWithT(t), vfs.NewFault(vfs.NewMem()), NewMeter()
+	g, disk, m := NewWithT(t), vfstest.NewFault(vfstest.NewMem()), NewMeter()
 	w := create(t, disk, Options{SegmentBytes: 4096, Meter: m})
 	half := strings.Repeat("x", writeBytes/2)
 	batch := func(first uint64) []*raftpb.Entry {
@@ -246,7 +247,7 @@ func TestEncodeBufferIsBounded(t *testing.T) {
 	must(t, w.Append(nil, batch(1)))
 	g.Expect(m.Write.Snapshot().Count).To(BeEquivalentTo(2), "a large batch is written in pieces")
 	g.Expect(cap(w.enc.buf)).To(BeNumerically(">=", writeBytes), "the buffer is reused")
-	disk.Add(vfs.Rule{Op: vfs.OpWrite, Times: 1, Err: errDisk})
+	disk.Add(vfstest.Rule{Op: vfstest.OpWrite, Times: 1, Err: errDisk})
 	g.Expect(w.Append(nil, batch(4))).To(MatchError(errDisk))
 	g.Expect(w.Close()).To(MatchError(errDisk))
 

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 func appendBytes(w *WAL, n int) error {
@@ -19,8 +20,8 @@ func appendBytes(w *WAL, n int) error {
 func TestZerosOnlyUnderLightLoad(t *testing.T) {
 	g := NewWithT(t)
 	var writes, syncs int
-	disk := vfs.NewFault(vfs.NewMem(),
-		vfs.Rule{Op: vfs.OpWrite, Name: "*.wal", Do: func() { writes++ }}, vfs.Rule{Op: vfs.OpSync, Name: "*.wal", Do: func() { syncs++ }})
+	disk := vfstest.NewFault(vfstest.NewMem(),
+		vfstest.Rule{Op: vfstest.OpWrite, Name: "*.wal", Do: func() { writes++ }}, vfstest.Rule{Op: vfstest.OpSync, Name: "*.wal", Do: func() { syncs++ }})
 	steps := func(w *WAL, records, size int) int {
 		writes, syncs = 0, 0
 		for range records {
@@ -42,12 +43,12 @@ func TestZerosOnlyUnderLightLoad(t *testing.T) {
 
 func TestZerosSurvivePowerCuts(t *testing.T) {
 	const segmentBytes = zeroStepBytes + 20_000
-	g, r, mem := NewWithT(t), rand.New(rand.NewPCG(1, 2)), vfs.NewMem()
-	disk := vfs.NewFault(mem)
+	g, r, mem := NewWithT(t), rand.New(rand.NewPCG(1, 2)), vfstest.NewMem()
+	disk := vfstest.NewFault(mem)
 	w := create(t, disk, Options{SegmentBytes: segmentBytes})
 	defer w.Close()
-	var cuts []*vfs.Mem
-	disk.Add(vfs.Rule{Op: vfs.OpSync, Name: "*.wal", Do: func() { cuts = append(cuts, mem.PowerCut(func() bool { return r.IntN(4) > 0 })) }})
+	var cuts []*vfstest.Mem
+	disk.Add(vfstest.Rule{Op: vfstest.OpSync, Name: "*.wal", Do: func() { cuts = append(cuts, mem.PowerCut(func() bool { return r.IntN(4) > 0 })) }})
 	for w.seq < 2 {
 		seq := w.seq
 		must(t, appendBytes(w, r.IntN(lightSyncBytes)), w.Sync())
@@ -68,10 +69,10 @@ func TestZerosSurvivePowerCuts(t *testing.T) {
 
 func TestZerosTolerateOnlyAFullDisk(t *testing.T) {
 	for cause, fatal := range map[error]bool{syscall.ENOSPC: false, syscall.EIO: true} {
-		disk := vfs.NewFault(vfs.NewMem())
+		disk := vfstest.NewFault(vfstest.NewMem())
 		w := create(t, disk, Options{})
 		must(t, appendBytes(w, 10))
-		disk.Add(vfs.Rule{Op: vfs.OpWrite, Name: "*.wal", Err: cause, ShortBytes: 100})
+		disk.Add(vfstest.Rule{Op: vfstest.OpWrite, Name: "*.wal", Err: cause, ShortBytes: 100})
 		NewWithT(t).Expect(w.Sync() != nil).To(Equal(fatal))
 		NewWithT(t).Expect(w.Close() != nil).To(Equal(fatal))
 	}

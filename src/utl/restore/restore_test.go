@@ -23,9 +23,9 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/api/leasepb"
 	"quoin.dev/pkg/vfs"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/leasepb"
 	"quoin.dev/storage/schema"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/wal"

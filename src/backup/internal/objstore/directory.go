@@ -127,7 +127,7 @@ func (d directory) list(ctx context.Context, prefix, _ string, fn func(string, i
 	var failure error
 	err := d.scan(ctx, prefix, func(key string) {
 		if info, err := d.fs.Stat(d.path(key)); err != nil {
-			failure = cmp.Or(failure, ignoreNotExist(err)) // it may have been deleted meanwhile
+			failure = cmp.Or(failure, vfs.IgnoreNotExist(err)) // it may have been deleted meanwhile
 		} else if ctx.Err() == nil {
 			fn(key, info.Size())
 		}
@@ -138,7 +138,7 @@ func (d directory) list(ctx context.Context, prefix, _ string, fn func(string, i
 // delete syncs the directory, so that a power loss cannot bring back a manifest whose object was deleted after it.
 func (d directory) delete(_ context.Context, key string) error {
 	if err := d.fs.Remove(d.path(key)); err != nil {
-		return ignoreNotExist(err)
+		return vfs.IgnoreNotExist(err)
 	}
 	return d.fs.SyncDir(filepath.Dir(d.path(key)))
 }
@@ -151,13 +151,6 @@ func (d directory) explain(err error) error {
 		return fmt.Errorf("%w: %v", ErrDenied, vfs.ExplainAccess(err))
 	case errors.Is(err, syscall.ENOTDIR):
 		return fmt.Errorf("%w (%v); specify a directory", ErrNoBucket, err)
-	}
-	return err
-}
-
-func ignoreNotExist(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
 	}
 	return err
 }

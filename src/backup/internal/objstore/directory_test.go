@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
 func storeOn(fsys vfs.FS) Store {
@@ -46,7 +47,7 @@ func TestDirectoryIsCreatedByPutAndPrivate(t *testing.T) {
 }
 
 func TestDirectorySurvivesPowerLoss(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := vfstest.NewMem()
 	check(t, put(t, storeOn(disk), "d/e/a"))
 	if got, err := read(t, storeOn(disk.PowerCut(nil)), "d/e/a"); err != nil || got != "data" {
 		t.Errorf("got %q, %v", got, err)
@@ -57,10 +58,10 @@ func TestDirectorySurvivesPowerLoss(t *testing.T) {
 }
 
 func TestDirectoryFaults(t *testing.T) {
-	for _, op := range []vfs.Op{vfs.OpMkdir, vfs.OpOpen, vfs.OpWrite, vfs.OpSync, vfs.OpClose, vfs.OpRename} {
+	for _, op := range []vfstest.Op{vfstest.OpMkdir, vfstest.OpOpen, vfstest.OpWrite, vfstest.OpSync, vfstest.OpClose, vfstest.OpRename} {
 		for errno, want := range map[error]error{syscall.ENOSPC: ErrFull, syscall.EDQUOT: ErrFull, syscall.EROFS: ErrDenied, fs.ErrPermission: ErrDenied} {
-			disk := vfs.NewMem()
-			s := storeOn(vfs.NewFault(disk, vfs.Rule{Op: op, Err: errno}))
+			disk := vfstest.NewMem()
+			s := storeOn(vfstest.NewFault(disk, vfstest.Rule{Op: op, Err: errno}))
 			wantError(t, s.Put(t.Context(), "d/a", io.LimitReader(endless, writeBytes+1)), want)
 			_, err := read(t, storeOn(disk), "d/a")
 			wantError(t, err, ErrNotFound)
@@ -68,7 +69,7 @@ func TestDirectoryFaults(t *testing.T) {
 		}
 	}
 	// The full disk of the source is not the store's.
-	wantError(t, storeOn(vfs.NewMem()).Put(t.Context(), "a", after(1, func() error { return syscall.ENOSPC })), syscall.ENOSPC)
+	wantError(t, storeOn(vfstest.NewMem()).Put(t.Context(), "a", after(1, func() error { return syscall.ENOSPC })), syscall.ENOSPC)
 }
 
 func TestDirectoryListToleratesDeletes(t *testing.T) {

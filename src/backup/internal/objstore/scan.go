@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+
+	"quoin.dev/pkg/vfs"
 )
 
 // scanEntries is how many entries of a directory are in memory at a time.
@@ -51,7 +53,7 @@ func (s *store) scanBucket(ctx context.Context, prefix string, fn func(string) s
 func (d directory) scan(ctx context.Context, prefix string, fn func(key string)) error {
 	dir, err := os.Open(d.path(prefix)) // vfs reads only whole directories
 	if err != nil {
-		return ignoreNotExist(err)
+		return vfs.IgnoreNotExist(err)
 	}
 	defer dir.Close()
 	for {
@@ -63,7 +65,7 @@ func (d directory) scan(ctx context.Context, prefix string, fn func(key string))
 			err = cmp.Or(err, d.scanEntry(ctx, prefix+entry.Name(), entry.Type(), fn))
 		}
 		if err = cmp.Or(ctx.Err(), err); err != nil {
-			return ignoreNotExist(err)
+			return vfs.IgnoreNotExist(err)
 		}
 	}
 }
@@ -72,7 +74,7 @@ func (d directory) scanEntry(ctx context.Context, key string, mode fs.FileMode, 
 	if !mode.IsRegular() { // it may be a link
 		info, err := d.fs.Stat(d.path(key))
 		if err != nil {
-			return ignoreNotExist(err)
+			return vfs.IgnoreNotExist(err)
 		}
 		mode = info.Mode()
 	}

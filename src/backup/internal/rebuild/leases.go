@@ -6,8 +6,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"quoin.dev/api/leasepb"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/leasepb"
 	"quoin.dev/storage/schema"
 )
 

@@ -1,4 +1,7 @@
-// Package vfstest interrupts the code under test at each of its file operations, with an error, a kill or a power cut.
+// Package vfstest provides file systems that simulate power loss and disk faults.
+//
+// Mem tracks what would survive a power loss, and Volatile does so for real files. Fault wraps another FS and injects faults.
+// Each interrupts the code under test at each of its file operations, with an error, a kill or a power cut.
 package vfstest
 
 import (
@@ -19,18 +22,18 @@ const WALDir = "/wal"
 // A fault is one way to interrupt a process.
 type fault struct {
 	name              string
-	dataOps, walOps   []vfs.Op // at which it strikes
-	fatal             bool     // all later operations fail too
-	loseData, loseWAL bool     // what is not synced
+	dataOps, walOps   []Op // at which it strikes
+	fatal             bool // all later operations fail too
+	loseData, loseWAL bool // what is not synced
 }
 
 var (
-	syncs   = []vfs.Op{vfs.OpSync, vfs.OpSyncDir}
-	changes = []vfs.Op{vfs.OpSync, vfs.OpSyncDir, vfs.OpWrite, vfs.OpRename, vfs.OpRemove, vfs.OpMkdir}
+	syncs   = []Op{OpSync, OpSyncDir}
+	changes = []Op{OpSync, OpSyncDir, OpWrite, OpRename, OpRemove, OpMkdir}
 
 	// A power cut that loses everything leaves the same files anywhere between two syncs.
 	faults = []fault{
-		{name: "error", dataOps: []vfs.Op{""}, walOps: syncs},
+		{name: "error", dataOps: []Op{""}, walOps: syncs},
 		{name: "kill", dataOps: changes, walOps: changes, fatal: true},
 		{name: "power cut", dataOps: syncs, walOps: syncs, fatal: true, loseData: true, loseWAL: true},
 		{name: "power cut that spares the WAL", dataOps: syncs, walOps: syncs, fatal: true, loseData: true},
@@ -43,8 +46,8 @@ type Disk struct {
 	FS, WALFS vfs.FS
 
 	t     *testing.T
-	data  *vfs.Volatile
-	wal   *vfs.Mem
+	data  *Volatile
+	wal   *Mem
 	fault fault
 	left  atomic.Int64 // operations until the fault; negative once it has struck
 }
@@ -54,12 +57,12 @@ type Disk struct {
 func Each(t *testing.T, test func(*testing.T, *Disk)) {
 	for _, f := range faults {
 		for n, more := int64(0), true; more; n++ {
-			d := &Disk{fault: f, wal: vfs.NewMem()}
+			d := &Disk{fault: f, wal: NewMem()}
 			d.left.Store(n)
 			passed := t.Run(fmt.Sprint(f.name, " at ", n), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					dir := t.TempDir()
-					d.t, d.DataDir, d.data = t, filepath.Join(dir, "data"), vfs.NewVolatile(vfs.NoSync(vfs.OS()), filepath.Join(dir, "undo"))
+					d.t, d.DataDir, d.data = t, filepath.Join(dir, "data"), NewVolatile(vfs.NoSync(vfs.OS()), filepath.Join(dir, "undo"))
 					d.FS, d.WALFS = d.data, d.wal
 					test(t, d)
 				})
@@ -85,16 +88,16 @@ func (d *Disk) Interrupt(f func() error) bool {
 	return err == nil
 }
 
-func (d *Disk) inject(next vfs.FS, ops []vfs.Op) vfs.FS {
+func (d *Disk) inject(next vfs.FS, ops []Op) vfs.FS {
 	failIf := func(failed bool) error {
 		if failed {
 			return syscall.EIO
 		}
 		return nil
 	}
-	fsys := vfs.NewFault(next, vfs.Rule{Fail: func() error { return failIf(d.fault.fatal && d.left.Load() < 0) }})
+	fsys := NewFault(next, Rule{Fail: func() error { return failIf(d.fault.fatal && d.left.Load() < 0) }})
 	for _, op := range ops {
-		fsys.Add(vfs.Rule{Op: op, Fail: func() error { return failIf(d.left.Add(-1) == -1) }})
+		fsys.Add(Rule{Op: op, Fail: func() error { return failIf(d.left.Add(-1) == -1) }})
 	}
 	return fsys
 }
@@ -131,5 +134,5 @@ func WriteFile(t *testing.T, fsys vfs.FS, path, text string) {
 
 // WithoutDirSync makes SyncDir fail, so that an atomic write ends as if the process was killed after its rename.
 func WithoutDirSync(fsys vfs.FS) vfs.FS {
-	return vfs.NewFault(fsys, vfs.Rule{Op: vfs.OpSyncDir, Err: syscall.EIO})
+	return NewFault(fsys, Rule{Op: OpSyncDir, Err: syscall.EIO})
 }

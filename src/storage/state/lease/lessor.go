@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"quoin.dev/api/leasepb"
+	"quoin.dev/storage/leasepb"
 	"quoin.dev/storage/schema"
 )
 

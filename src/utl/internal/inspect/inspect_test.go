@@ -11,9 +11,9 @@ import (
 
 	"quoin.dev/api/authpb"
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/api/leasepb"
 	"quoin.dev/api/mvccpb"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/leasepb"
 	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
 )

@@ -8,9 +8,9 @@ import (
 
 	"quoin.dev/api/authpb"
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/api/leasepb"
 	"quoin.dev/api/mvccpb"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/leasepb"
 )
 
 // Row renders a database row. A row that fails to decode is shown raw, with the error. The raw value of a user is

@@ -10,8 +10,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/api/leasepb"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/leasepb"
 	"quoin.dev/storage/schema"
 	"quoin.dev/storage/state/lease"
 	"quoin.dev/utl/internal/offline"

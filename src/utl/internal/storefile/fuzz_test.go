@@ -13,9 +13,9 @@ import (
 
 	"quoin.dev/api/authpb"
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/api/leasepb"
 	"quoin.dev/api/mvccpb"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/leasepb"
 )
 
 // vtMessage is a message with generated marshalling.

@@ -11,8 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"quoin.dev/pkg/vfs"
-
+	"quoin.dev/pkg/vfs/vfstest"
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/storage/state/membership"
@@ -73,7 +72,7 @@ func TestTooFewRun(t *testing.T) {
 func newChecker(kinds []string) *ReadinessChecker {
 	cluster := membership.New(nil, membership.Options{})
 	c := &ReadinessChecker{
-		Config: config.Default(), FS: vfs.NewMem(),
+		Config: config.Default(), FS: vfstest.NewMem(),
 		Rejoining:   func(id uint64) bool { return kinds[id] == "emptied" },
 		LastFailure: func(uint64) (time.Time, error) { return time.Time{}, nil },
 		Topology: leadership.Topology{ID: 1, Cluster: func() *membership.Cluster { return cluster }, ActiveSince: func(id uint64) (since time.Time) {

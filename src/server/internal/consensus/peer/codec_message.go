@@ -5,7 +5,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"quoin.dev/api/raftwire"
+	"quoin.dev/storage/raftwire"
 )
 
 // appendSized appends a length-prefixed message. Message streams and the snapshot envelope use this frame.

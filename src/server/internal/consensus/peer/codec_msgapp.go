@@ -6,7 +6,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"quoin.dev/api/raftwire"
+	"quoin.dev/storage/raftwire"
 )
 
 // Frames of msgapp streams (version 2) start with one of these.

@@ -12,7 +12,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"quoin.dev/api/raftwire"
+	"quoin.dev/storage/raftwire"
 )
 
 // requireMethod rejects requests with any other HTTP method.

@@ -15,8 +15,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"quoin.dev/api/raftwire"
 	"quoin.dev/pkg/testkit"
+	"quoin.dev/storage/raftwire"
 )
 
 // served is a member with id 610d6c7fe063adc2 that knows 255a794fb628c8c5 and has removed dead, behind a plain server.

@@ -12,7 +12,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"quoin.dev/api/raftwire"
+	"quoin.dev/storage/raftwire"
 )
 
 // pipeline posts single messages to a member that has no stream up. Its workers start with the first message.

@@ -9,7 +9,7 @@ import (
 	"net/http"
 
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/api/leasepb"
+	"quoin.dev/storage/leasepb"
 
 	"quoin.dev/server/errs"
 	"quoin.dev/storage/state/lease"

@@ -76,20 +76,20 @@ func TestWhatIsReadableIsCopiedFromAnotherDisk(t *testing.T) {
 	w := NewWithT(t)
 	s, path := New(vfs.OS(), t.TempDir(), 3, zap.NewNop()), filepath.Join(t.TempDir(), "segment")
 	w.Expect(os.WriteFile(path, append([]byte("lost"), append(make([]byte, copyBytes-4), "kept"...)...), fileMode)).To(Succeed())
-	disk := vfs.NewFault(vfs.OS(), vfs.Rule{Op: vfs.OpRename, Err: syscall.EXDEV}, vfs.Rule{Op: vfs.OpRead, Times: 1, Err: syscall.EIO})
+	disk := vfstest.NewFault(vfs.OS(), vfstest.Rule{Op: vfstest.OpRename, Err: syscall.EXDEV}, vfstest.Rule{Op: vfstest.OpRead, Times: 1, Err: syscall.EIO})
 	w.Expect(s.Keep(found, disk, path)).To(Succeed())
 	w.Expect(path).NotTo(BeAnExistingFile())
 	w.Expect(os.ReadFile(filepath.Join(s.sets()[0].Path, "segment"))).To(Equal(append(make([]byte, copyBytes), "kept"...)))
 }
 
 func TestASegmentMayBePurgedWhileItIsMoved(t *testing.T) {
-	for _, during := range []vfs.Op{vfs.OpOpen, vfs.OpRemove} {
+	for _, during := range []vfstest.Op{vfstest.OpOpen, vfstest.OpRemove} {
 		w, dir := NewWithT(t), t.TempDir()
 		s, purged, damaged := New(vfs.OS(), t.TempDir(), 3, zap.NewNop()), filepath.Join(dir, "purged"), filepath.Join(dir, "damaged")
 		w.Expect(os.WriteFile(purged, nil, fileMode)).To(Succeed())
 		w.Expect(os.WriteFile(damaged, nil, fileMode)).To(Succeed())
-		disk := vfs.NewFault(vfs.OS(), vfs.Rule{Op: vfs.OpRename, Err: syscall.EXDEV},
-			vfs.Rule{Op: during, Name: "purged", Do: func() { w.Expect(os.Remove(purged)).To(Succeed()) }})
+		disk := vfstest.NewFault(vfs.OS(), vfstest.Rule{Op: vfstest.OpRename, Err: syscall.EXDEV},
+			vfstest.Rule{Op: during, Name: "purged", Do: func() { w.Expect(os.Remove(purged)).To(Succeed()) }})
 		w.Expect(Set{FS: vfs.OS(), Path: filepath.Join(dir, "missing")}.Move(disk, damaged)).NotTo(Succeed(), "only the source may vanish")
 		w.Expect(s.Keep(found, disk, purged, damaged)).To(Succeed())
 		w.Expect(filepath.Join(s.sets()[0].Path, "damaged")).To(BeAnExistingFile())
@@ -168,12 +168,12 @@ func TestKeepCountsPrunesAndLogs(t *testing.T) {
 }
 
 func TestKeepReportsEachFailure(t *testing.T) {
-	for _, op := range []vfs.Op{vfs.OpMkdir, vfs.OpWrite, vfs.OpSync, vfs.OpRemove, vfs.OpSyncDir} {
+	for _, op := range []vfstest.Op{vfstest.OpMkdir, vfstest.OpWrite, vfstest.OpSync, vfstest.OpRemove, vfstest.OpSyncDir} {
 		for skip, failed := 0, true; failed; skip++ {
-			w, mem := NewWithT(t), vfs.NewMem()
+			w, mem := NewWithT(t), vfstest.NewMem()
 			vfstest.WriteFile(t, mem, "/segment", "entries")
 			failed = false
-			disk := vfs.NewFault(mem, vfs.Rule{Op: op, Skip: skip, Times: 1, Err: errDisk, Do: func() { failed = true }})
+			disk := vfstest.NewFault(mem, vfstest.Rule{Op: op, Skip: skip, Times: 1, Err: errDisk, Do: func() { failed = true }})
 			err := New(disk, t.TempDir(), 1, zap.NewNop()).Keep(found, disk, "/segment")
 			if failed || skip == 0 {
 				w.Expect(err).To(MatchError(errDisk), "%s %d", op, skip)
@@ -185,21 +185,21 @@ func TestKeepReportsEachFailure(t *testing.T) {
 }
 
 func TestSettleLogsWhatItCannotDo(t *testing.T) {
-	w, disk := NewWithT(t), vfs.NewFault(vfs.OS())
+	w, disk := NewWithT(t), vfstest.NewFault(vfs.OS())
 	s := New(disk, t.TempDir(), 1, zap.NewNop())
 	s.keptBytes = 0
 	logged := observe(s)
 	_, path := begin(w, s)
-	readOnly := vfs.Rule{Op: vfs.OpSync, Err: errDisk}
+	readOnly := vfstest.Rule{Op: vfstest.OpSync, Err: errDisk}
 	for _, step := range []struct {
-		faults []vfs.Rule
+		faults []vfstest.Rule
 		logs   string
 	}{
-		{[]vfs.Rule{readOnly}, "failed to record a repair"},
-		{[]vfs.Rule{{Op: vfs.OpRemove, Name: "db", Err: errDisk}}, "failed to delete the damaged files of a finished repair"},
+		{[]vfstest.Rule{readOnly}, "failed to record a repair"},
+		{[]vfstest.Rule{{Op: vfstest.OpRemove, Name: "db", Err: errDisk}}, "failed to delete the damaged files of a finished repair"},
 		// The repair is recorded by now, and the operator deletes the file at the same time.
 		{
-			[]vfs.Rule{readOnly, {Op: vfs.OpRemove, Name: "db", Do: func() { w.Expect(os.Remove(path)).To(Succeed()) }}},
+			[]vfstest.Rule{readOnly, {Op: vfstest.OpRemove, Name: "db", Do: func() { w.Expect(os.Remove(path)).To(Succeed()) }}},
 			"deleted the damaged files of a finished repair",
 		},
 	} {
@@ -214,7 +214,7 @@ func TestSettleLogsWhatItCannotDo(t *testing.T) {
 
 func TestKeptFilesTakeNoMoreThanTheKnownFreeSpace(t *testing.T) {
 	for _, known := range []bool{false, true} {
-		w, mem := NewWithT(t), vfs.NewMem() // its files are sparse, and the free space is that of the real directory
+		w, mem := NewWithT(t), vfstest.NewMem() // its files are sparse, and the free space is that of the real directory
 		s := New(mem, t.TempDir(), 1, zap.NewNop())
 		s.keptBytes = 1 << 62
 		if known {
@@ -232,16 +232,16 @@ func TestKeptFilesTakeNoMoreThanTheKnownFreeSpace(t *testing.T) {
 }
 
 func TestMoveWithinADiskNeedsNoCopy(t *testing.T) {
-	w, disk := NewWithT(t), vfs.NewFault(vfs.OS(), vfs.Rule{Op: vfs.OpWrite, Name: "copy.part", Err: syscall.ENOSPC})
+	w, disk := NewWithT(t), vfstest.NewFault(vfs.OS(), vfstest.Rule{Op: vfstest.OpWrite, Name: "copy.part", Err: syscall.ENOSPC})
 	_, path := begin(w, New(disk, t.TempDir(), 1, zap.NewNop()))
 	w.Expect(os.ReadFile(path)).To(HaveLen(100))
 }
 
 func TestUnreadableBlockIsCopiedAsZeros(t *testing.T) {
-	w, mem, closed := NewWithT(t), vfs.NewMem(), false
+	w, mem, closed := NewWithT(t), vfstest.NewMem(), false
 	block := strings.Repeat("x", copyBytes)
 	vfstest.WriteFile(t, mem, "/segment", block+"lost")
-	disk := vfs.NewFault(mem, vfs.Rule{Op: vfs.OpRead, Skip: 1, Err: syscall.EIO}, vfs.Rule{Op: vfs.OpClose, Do: func() { closed = true }})
+	disk := vfstest.NewFault(mem, vfstest.Rule{Op: vfstest.OpRead, Skip: 1, Err: syscall.EIO}, vfstest.Rule{Op: vfstest.OpClose, Do: func() { closed = true }})
 	var copied strings.Builder
 	w.Expect(copyReadable(&copied, disk, "/segment", copyBytes+4)).To(Succeed())
 	w.Expect(strings.TrimPrefix(copied.String(), block)).To(Equal("\x00\x00\x00\x00"))
@@ -250,11 +250,11 @@ func TestUnreadableBlockIsCopiedAsZeros(t *testing.T) {
 
 func TestMoveReportsARenameThatIsNotDurable(t *testing.T) {
 	for _, synced := range []string{"from", "to"} {
-		dir, disk := t.TempDir(), vfs.NewFault(vfs.OS())
+		dir, disk := t.TempDir(), vfstest.NewFault(vfs.OS())
 		path, set := filepath.Join(dir, "from", "db"), Set{FS: disk, Path: filepath.Join(dir, "to")}
 		vfstest.WriteFile(t, disk, path, "keys")
 		vfstest.WriteFile(t, disk, filepath.Join(set.Path, "other"), "")
-		disk.Add(vfs.Rule{Op: vfs.OpSyncDir, Name: synced, Err: errDisk})
+		disk.Add(vfstest.Rule{Op: vfstest.OpSyncDir, Name: synced, Err: errDisk})
 		NewWithT(t).Expect(set.Move(disk, path)).To(MatchError(errDisk), synced)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 
+	"quoin.dev/pkg/vfs/vfstest"
 	"quoin.dev/storage/layout"
 )
 
@@ -92,10 +93,10 @@ func TestDeletingOutvotedDataIsLoggedOnce(t *testing.T) {
 }
 
 func TestFailedAcknowledgementIsReported(t *testing.T) {
-	w, disk := NewWithT(t), vfs.NewFault(vfs.OS())
+	w, disk := NewWithT(t), vfstest.NewFault(vfs.OS())
 	s := New(disk, t.TempDir(), 1, zap.NewNop())
 	first, second := outvote(w, s), outvote(w, s)
-	disk.Add(vfs.Rule{Op: vfs.OpRemove, Name: string(layout.Finding), Skip: 1, Err: errDisk})
+	disk.Add(vfstest.Rule{Op: vfstest.OpRemove, Name: string(layout.Finding), Skip: 1, Err: errDisk})
 	dirs, err := s.Acknowledge()
 	w.Expect(err).To(MatchError(errDisk))
 	w.Expect(dirs).To(HaveExactElements(filepath.Dir(first)))

@@ -229,7 +229,7 @@ func TestInterruptedDiscardLeavesNoDatabaseWithoutWAL(t *testing.T) {
 
 func TestStartSkipsOnlyDirectoriesThatCannotBeSynced(t *testing.T) {
 	for errno, skipped := range map[syscall.Errno]bool{syscall.EACCES: true, syscall.EINVAL: true, syscall.EROFS: true, syscall.EIO: false} {
-		d := Dir{Deps: Deps{Config: config.Default(), FS: vfs.NewFault(vfs.NewMem(), vfs.Rule{Op: vfs.OpSyncDir, Err: errno})}}
+		d := Dir{Deps: Deps{Config: config.Default(), FS: vfstest.NewFault(vfstest.NewMem(), vfstest.Rule{Op: vfstest.OpSyncDir, Err: errno})}}
 		if err := d.syncMarkers(); (err == nil) != skipped {
 			t.Errorf("%v: got %v", errno, err)
 		}

@@ -11,10 +11,11 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/pkg/vfs"
+	"quoin.dev/pkg/vfs/vfstest"
 )
 
-func newDisk(w *WithT) *vfs.Mem {
-	disk := vfs.NewMem()
+func newDisk(w *WithT) *vfstest.Mem {
+	disk := vfstest.NewMem()
 	w.Expect(vfs.MkdirAll(disk, "/wal", 0o700)).To(Succeed())
 	return disk
 }
@@ -24,8 +25,8 @@ func TestFileSurvivesPowerCuts(t *testing.T) {
 	w := NewWithT(t)
 	r := rand.New(rand.NewPCG(1, 2))
 	disk := newDisk(w)
-	var cuts []*vfs.Mem
-	cutting := vfs.NewFault(disk, vfs.Rule{Op: vfs.OpSync, Fail: func() error {
+	var cuts []*vfstest.Mem
+	cutting := vfstest.NewFault(disk, vfstest.Rule{Op: vfstest.OpSync, Fail: func() error {
 		cuts = append(cuts, disk.PowerCut(func() bool { return r.IntN(4) > 0 }))
 		return nil
 	}})
@@ -112,12 +113,12 @@ func save(fsys vfs.FS, s *State) error {
 func TestEveryDiskErrorIsReturnedAndLeaksNoFile(t *testing.T) {
 	w := NewWithT(t)
 	before, after := member(1, 2, logOf("", 1, 2)), member(1, 3, logOf("", 1, 2, 2))
-	for _, op := range []vfs.Op{vfs.OpOpen, vfs.OpRead, vfs.OpWrite, vfs.OpSync, vfs.OpSyncDir} {
+	for _, op := range []vfstest.Op{vfstest.OpOpen, vfstest.OpRead, vfstest.OpWrite, vfstest.OpSync, vfstest.OpSyncDir} {
 		for skip, failed := 0, true; failed; skip++ {
 			disk := &recordingFS{FS: newDisk(w)}
 			w.Expect(save(disk, before)).To(Succeed())
 			failed = false
-			err := save(vfs.NewFault(disk, vfs.Rule{Op: op, Skip: skip, Times: 1, Err: syscall.EPERM, Do: func() { failed = true }}), after)
+			err := save(vfstest.NewFault(disk, vfstest.Rule{Op: op, Skip: skip, Times: 1, Err: syscall.EPERM, Do: func() { failed = true }}), after)
 			w.Expect(errors.Is(err, syscall.EPERM)).To(Equal(failed), "%s %d: %v", op, skip, err)
 			for _, file := range disk.files {
 				w.Expect(file.Close()).To(MatchError(fs.ErrClosed), "%s %d", op, skip)
@@ -132,13 +133,13 @@ func TestUnreadableFileCountsAsTorn(t *testing.T) {
 	disk, before := newDisk(w), member(1, 2, logOf("", 1, 2))
 	w.Expect(save(disk, before)).To(Succeed())
 	w.Expect(save(disk, member(1, 3, logOf("", 1, 2, 2)))).To(Succeed())
-	w.Expect(Read(vfs.NewFault(disk, vfs.Rule{Op: vfs.OpRead, Name: "lineage.0", Err: syscall.EIO}), "/wal")).To(Equal(before))
+	w.Expect(Read(vfstest.NewFault(disk, vfstest.Rule{Op: vfstest.OpRead, Name: "lineage.0", Err: syscall.EIO}), "/wal")).To(Equal(before))
 }
 
 func TestOpenSyncsTheRecordThatItReturns(t *testing.T) {
 	w := NewWithT(t)
 	disk, s := newDisk(w), member(1, 2, logOf("", 1, 2))
-	w.Expect(save(vfs.NewFault(disk, vfs.Rule{Op: vfs.OpSync, Skip: 1, Err: syscall.EIO}), s)).To(MatchError(syscall.EIO))
+	w.Expect(save(vfstest.NewFault(disk, vfstest.Rule{Op: vfstest.OpSync, Skip: 1, Err: syscall.EIO}), s)).To(MatchError(syscall.EIO))
 	_, stored, err := OpenFile(disk, "/wal")
 	w.Expect(err).NotTo(HaveOccurred())
 	w.Expect(stored).To(Equal(s))

@@ -13,8 +13,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 	"go.uber.org/zap"
 
-	"quoin.dev/pkg/vfs"
-
+	"quoin.dev/pkg/vfs/vfstest"
 	"quoin.dev/server/internal/base"
 	"quoin.dev/storage/wal"
 )
@@ -41,7 +40,7 @@ func (l *leader) Status() (s raft.Status) {
 
 func newLeader(t *testing.T, maxBytes int64) *leader {
 	w := NewWithT(t)
-	log, err := wal.Create("/wal", []byte("ids"), wal.Options{FS: vfs.NewMem(), SegmentBytes: 2 * messageBytes})
+	log, err := wal.Create("/wal", []byte("ids"), wal.Options{FS: vfstest.NewMem(), SegmentBytes: 2 * messageBytes})
 	w.Expect(err).NotTo(HaveOccurred())
 	for i := uint64(1); i <= 6; i++ {
 		entries := []*raftpb.Entry{{Index: &i, Term: &i, Data: make([]byte, messageBytes)}}

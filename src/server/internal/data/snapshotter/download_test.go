@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"quoin.dev/api/authpb"
-	"quoin.dev/api/leasepb"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/leasepb"
 	"quoin.dev/storage/schema"
 )
 

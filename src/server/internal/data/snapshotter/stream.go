@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 	"go.uber.org/zap"
 
-	"quoin.dev/api/raftwire"
+	"quoin.dev/storage/raftwire"
 
 	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "quoin.dev/api/etcdserverpb"
-	"quoin.dev/api/leasepb"
+	"quoin.dev/storage/leasepb"
 
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/consensus/leadership"

@@ -19,8 +19,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"quoin.dev/pkg/vfs"
-
+	"quoin.dev/pkg/vfs/vfstest"
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/consensus/peerhttp"
@@ -204,7 +203,7 @@ func TestRejectedReportGetsItsReason(t *testing.T) {
 		"save the identity": {func(m *member, body io.Reader) io.Reader {
 			m.fatalErrors()
 			m.SetServed()
-			m.faults.Add(vfs.Rule{Op: vfs.OpWrite, Err: syscall.EIO})
+			m.faults.Add(vfstest.Rule{Op: vfstest.OpWrite, Err: syscall.EIO})
 			return body
 		}, http.StatusServiceUnavailable},
 	} {

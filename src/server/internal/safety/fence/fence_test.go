@@ -22,6 +22,7 @@ import (
 
 	"quoin.dev/pkg/vfs"
 
+	"quoin.dev/pkg/vfs/vfstest"
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/health"
@@ -34,8 +35,8 @@ import (
 // member is a Fence without a network or a raft core. Tests carry its reports and play raft's part.
 type member struct {
 	*Fence
-	disk     *vfs.Mem
-	faults   *vfs.Fault // between the fence and disk
+	disk     *vfstest.Mem
+	faults   *vfstest.Fault // between the fence and disk
 	logs     *observer.ObservedLogs
 	position uint64
 	status   raft.Status
@@ -61,9 +62,9 @@ var three = []membership.Member{
 
 var five = []membership.Member{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}, {ID: 5}}
 
-func newDisk(t *testing.T) *vfs.Mem {
+func newDisk(t *testing.T) *vfstest.Mem {
 	t.Helper()
-	disk := vfs.NewMem()
+	disk := vfstest.NewMem()
 	NewWithT(t).Expect(vfs.MkdirAll(disk, "/wal", 0o700)).To(Succeed())
 	return disk
 }
@@ -83,13 +84,13 @@ func dataOf(t *testing.T, id uint64, disk vfs.FS, terms ...uint64) Data {
 }
 
 // start opens a member of five whose whole log is committed. Without a disk it has a new directory.
-func start(t *testing.T, id uint64, disk *vfs.Mem, terms ...uint64) *member {
+func start(t *testing.T, id uint64, disk *vfstest.Mem, terms ...uint64) *member {
 	t.Helper()
 	if disk == nil {
 		disk = newDisk(t)
 	}
 	core, logs := observer.New(zap.DebugLevel)
-	m := &member{disk: disk, faults: vfs.NewFault(disk), logs: logs, position: uint64(len(terms)), synced: math.MaxUint64}
+	m := &member{disk: disk, faults: vfstest.NewFault(disk), logs: logs, position: uint64(len(terms)), synced: math.MaxUint64}
 	data := dataOf(t, id, m.faults, terms...)
 	data.Position = func() uint64 { return m.position }
 	var err error
@@ -113,9 +114,9 @@ func (m *member) stored(t *testing.T) *lineage.State {
 }
 
 // count counts one kind of disk operation from now on.
-func (m *member) count(op vfs.Op) *atomic.Int64 {
+func (m *member) count(op vfstest.Op) *atomic.Int64 {
 	n := new(atomic.Int64)
-	m.faults.Add(vfs.Rule{Op: op, Do: func() { n.Add(1) }})
+	m.faults.Add(vfstest.Rule{Op: op, Do: func() { n.Add(1) }})
 	return n
 }
 
@@ -622,7 +623,7 @@ func TestEmptiedMemberExitsIfAVoterRunsEtcd(t *testing.T) {
 func TestStateIsSavedOnlyIfNecessary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, m := NewWithT(t), start(t, 1, nil, 1, 2, 2)
-		saves := m.count(vfs.OpSync)
+		saves := m.count(vfstest.OpSync)
 		flush := func() error { return m.flush(t.Context(), false) }
 		w.Expect(flush()).To(Succeed())
 		w.Expect(m.SaveSightings()).To(Succeed())
@@ -633,7 +634,7 @@ func TestStateIsSavedOnlyIfNecessary(t *testing.T) {
 		w.Expect(m.stored(t).Directory.Runs[0].End).To(BeEquivalentTo(77))
 		w.Expect(m.stored(t).History.Last()).To(BeEquivalentTo(2), "the stored history must end where the synced WAL does")
 
-		m.faults.Add(vfs.Rule{Op: vfs.OpSync, Delay: time.Second})
+		m.faults.Add(vfstest.Rule{Op: vfstest.OpSync, Delay: time.Second})
 		m.SetServed()
 		changed, first, second := m.changed, background(flush), background(flush)
 		canceled, cancel := context.WithCancel(t.Context())
@@ -654,7 +655,7 @@ func TestFailedSaveIsFatal(t *testing.T) {
 	w, m := NewWithT(t), start(t, 1, nil, 1, 2)
 	fatal := m.fatalErrors()
 	start(t, 2, nil, 1, 2).tellUnsaved(t, m)
-	m.faults.Add(vfs.Rule{Op: vfs.OpSync, Err: syscall.EIO})
+	m.faults.Add(vfstest.Rule{Op: vfstest.OpSync, Err: syscall.EIO})
 	for range 2 {
 		err := m.SaveSightings()
 		w.Expect(err).To(And(MatchError(syscall.EIO), MatchError(HavePrefix("member: save the identity of the data directory: "))))
@@ -750,7 +751,7 @@ func TestPeerStallIsNotInferredWhileThisMemberSaves(t *testing.T) {
 func TestStandingIsDurableAndReported(t *testing.T) {
 	w := NewWithT(t)
 	m, other := start(t, 1, nil, 1, 2), start(t, 2, nil, 1, 2)
-	saves := m.count(vfs.OpSync)
+	saves := m.count(vfstest.OpSync)
 	for _, s := range []lineage.Standing{{Contested: true}, {Contested: true, Lacking: true}, {}} {
 		saves.Store(0)
 		m.SetStanding(s)

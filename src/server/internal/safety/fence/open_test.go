@@ -11,6 +11,7 @@ import (
 
 	"quoin.dev/pkg/vfs"
 
+	"quoin.dev/pkg/vfs/vfstest"
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/data/lineage"
 )
@@ -123,17 +124,17 @@ func TestOnlyAForcedClusterClearsTheVerdicts(t *testing.T) {
 
 func TestFailedOpenClosesTheFiles(t *testing.T) {
 	for name, c := range map[string]struct {
-		rule      vfs.Rule
+		rule      vfstest.Rule
 		originErr error
 		verb      string
 		closes    int
 	}{
-		"read":        {rule: vfs.Rule{Op: vfs.OpOpen, Err: syscall.EACCES}, verb: "read"},
-		"save":        {rule: vfs.Rule{Op: vfs.OpSync, Skip: 1, Err: syscall.EACCES}, verb: "save", closes: 2},
+		"read":        {rule: vfstest.Rule{Op: vfstest.OpOpen, Err: syscall.EACCES}, verb: "read"},
+		"save":        {rule: vfstest.Rule{Op: vfstest.OpSync, Skip: 1, Err: syscall.EACCES}, verb: "save", closes: 2},
 		"fingerprint": {originErr: syscall.EACCES, verb: "save", closes: 2},
 	} {
 		w, closes := NewWithT(t), 0
-		data := dataOf(t, 1, vfs.NewFault(newDisk(t), c.rule, vfs.Rule{Op: vfs.OpClose, Do: func() { closes++ }}), 1)
+		data := dataOf(t, 1, vfstest.NewFault(newDisk(t), c.rule, vfstest.Rule{Op: vfstest.OpClose, Do: func() { closes++ }}), 1)
 		data.Origin = func() (lineage.Origin, error) { return lineage.Empty, c.originErr }
 		_, err := Open(Options{}, data)
 		w.Expect(err).To(And(MatchError(syscall.EACCES), MatchError(HavePrefix("member: "+c.verb+" the identity"))), name)
@@ -144,8 +145,8 @@ func TestFailedOpenClosesTheFiles(t *testing.T) {
 func TestCloseWaitsForASaveAndRejectsLaterOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, m := NewWithT(t), start(t, 1, nil, 1, 2)
-		closes := m.count(vfs.OpClose)
-		m.faults.Add(vfs.Rule{Op: vfs.OpSync, Delay: time.Second})
+		closes := m.count(vfstest.OpClose)
+		m.faults.Add(vfstest.Rule{Op: vfstest.OpSync, Delay: time.Second})
 		saved := background(func() error { return m.flush(t.Context(), true) })
 		m.Close()
 		w.Expect(<-saved).To(Succeed())

@@ -13,8 +13,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
-	"quoin.dev/pkg/vfs"
-
+	"quoin.dev/pkg/vfs/vfstest"
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/consensus/peerhttp"
@@ -203,7 +202,7 @@ func TestMemberSavesItsLossBeforeItExits(t *testing.T) {
 			fatal := m.fatalErrors()
 			m.Members, m.options.AutoRejoin = func() []membership.Member { return three[:1] }, false
 			m.lose(lineage.ErrRolledBack)
-			m.faults.Add(vfs.Rule{Op: vfs.OpWrite, Err: diskErr})
+			m.faults.Add(vfstest.Rule{Op: vfstest.OpWrite, Err: diskErr})
 			m.run(t)
 			w.Expect(fatal).To(HaveLen(1))
 			w.Expect(errors.Is(<-fatal, lineage.ErrRolledBack)).To(Equal(diskErr == nil))
@@ -218,7 +217,7 @@ func TestProgressIsSavedWheneverItHasChanged(t *testing.T) {
 		m, other := start(t, 1, nil, 1, 2), start(t, 2, nil, 1, 2)
 		var passes atomic.Int64
 		m.Members = func() []membership.Member { passes.Add(1); return three[:1] }
-		saves, fatal := m.count(vfs.OpSync), m.fatalErrors()
+		saves, fatal := m.count(vfstest.OpSync), m.fatalErrors()
 		savesIn := func(d time.Duration) int64 { pass(d); return saves.Swap(0) }
 		m.run(t)
 		w.Expect(savesIn(5*exchangeInterval)).To(BeZero(), "no peer needs the evidence")
@@ -233,7 +232,7 @@ func TestProgressIsSavedWheneverItHasChanged(t *testing.T) {
 		m.SetServed()
 		w.Expect(savesIn(5*exchangeInterval)).To(BeEquivalentTo(1), "this member has served")
 
-		m.faults.Add(vfs.Rule{Op: vfs.OpSync, Err: syscall.EIO})
+		m.faults.Add(vfstest.Rule{Op: vfstest.OpSync, Err: syscall.EIO})
 		m.SetServed()
 		w.Expect(savesIn(5*exchangeInterval)).To(BeEquivalentTo(1), "a failed save is not repeated")
 		w.Expect(fatal).To(HaveLen(1))

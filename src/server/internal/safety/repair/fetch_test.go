@@ -25,6 +25,7 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 
+	"quoin.dev/pkg/vfs/vfstest"
 	"quoin.dev/server/internal/data/datadir"
 	"quoin.dev/server/internal/data/store"
 	"quoin.dev/storage/backend"
@@ -38,13 +39,13 @@ type download struct {
 	helper  *helper
 	network *network
 	logs    *observer.ObservedLogs
-	disk    *vfs.Fault
+	disk    *vfstest.Fault
 	path    string
 }
 
 func newDownload(t *testing.T) *download {
 	g := NewWithT(t)
-	d := &download{helper: newHelper(), disk: vfs.NewFault(vfs.OS()), path: filepath.Join(t.TempDir(), "db")}
+	d := &download{helper: newHelper(), disk: vfstest.NewFault(vfs.OS()), path: filepath.Join(t.TempDir(), "db")}
 	d.network = newNetwork(t, map[string]http.Handler{helperURL: d.helper})
 	core, logs := observer.New(zap.InfoLevel)
 	d.logs = logs
@@ -122,10 +123,10 @@ func TestFetchBlamesThisMachineForRepeatedDamage(t *testing.T) {
 
 // Another peer would not help. A full disk may get space, so only that is worth waiting for.
 func TestFetchDoesNotBlameThePeerForThisDisk(t *testing.T) {
-	for _, op := range []vfs.Op{vfs.OpOpen, vfs.OpWrite, vfs.OpSync} {
+	for _, op := range []vfstest.Op{vfstest.OpOpen, vfstest.OpWrite, vfstest.OpSync} {
 		for cause, waits := range map[error]bool{syscall.ENOSPC: true, syscall.EDQUOT: true, syscall.EIO: false} {
 			g, d := NewWithT(t), newDownload(t)
-			d.disk.Add(vfs.Rule{Op: op, Err: cause})
+			d.disk.Add(vfstest.Rule{Op: op, Err: cause})
 			_, err := d.fetch(t.Context(), helperURL, d.path)
 			g.Expect(err).To(MatchError(ContainSubstring(cause.Error())), "%s", op)
 			later, again := errors.AsType[*delay](err)
@@ -157,8 +158,8 @@ func TestFetchReportsItsProgressAndClosesTheFile(t *testing.T) {
 	want := *d.Tracker.Status().Current
 	want.Phase, want.WaitingFor, want.Source, want.TotalBytes = Downloading, "", helperURL, d.helper.Size()
 	closed := false
-	d.disk.Add(vfs.Rule{Op: vfs.OpWrite, Times: 1, Do: func() { g.Expect(*d.Tracker.Status().Current).To(Equal(want)) }})
-	d.disk.Add(vfs.Rule{Op: vfs.OpClose, Do: func() { closed = true }})
+	d.disk.Add(vfstest.Rule{Op: vfstest.OpWrite, Times: 1, Do: func() { g.Expect(*d.Tracker.Status().Current).To(Equal(want)) }})
+	d.disk.Add(vfstest.Rule{Op: vfstest.OpClose, Do: func() { closed = true }})
 	g.Expect(d.fetch(t.Context(), helperURL, d.path)).Error().NotTo(HaveOccurred())
 	want.Phase, want.DoneBytes = Verifying, want.TotalBytes
 	g.Expect(*d.Tracker.Status().Current).To(Equal(want))
@@ -193,7 +194,7 @@ func TestDownloadOutlastsAPauseOfThisDisk(t *testing.T) {
 		d := newDownload(t)
 		d.helper.database = make([]byte, 4*chunkBytes)
 		d.network.beforeRead = context.Cause
-		d.disk.Add(vfs.Rule{Op: vfs.OpWrite, Do: func() { time.Sleep(2 * stallTimeout(d.Timeout)) }})
+		d.disk.Add(vfstest.Rule{Op: vfstest.OpWrite, Do: func() { time.Sleep(2 * stallTimeout(d.Timeout)) }})
 		NewWithT(t).Expect(d.download(t.Context(), helperURL, d.path)).Error().NotTo(HaveOccurred())
 	})
 }

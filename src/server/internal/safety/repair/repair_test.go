@@ -22,6 +22,7 @@ import (
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 
+	"quoin.dev/pkg/vfs/vfstest"
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/data/aside"
 	"quoin.dev/server/internal/data/datadir"
@@ -183,17 +184,17 @@ func TestDatabaseIsReplacedAfterAFailedDownload(t *testing.T) {
 func TestRepairLeavesFilesThatWereReplacedDuringTheDownload(t *testing.T) {
 	withDamage(t, damage.Database, func(m *member) {
 		restore := func() { m.Expect(os.WriteFile(m.db, []byte("restored"), 0o600)).To(Succeed()) }
-		m.disk.Add(vfs.Rule{Op: vfs.OpSync, Name: layout.Download, Do: restore})
+		m.disk.Add(vfstest.Rule{Op: vfstest.OpSync, Name: layout.Download, Do: restore})
 		m.Expect(m.repair(time.Minute)).To(BeFalse())
 		m.Expect(os.ReadFile(m.db)).To(BeEquivalentTo("restored"))
 	})
 }
 
 func TestFailureOfThisDiskEndsTheRepair(t *testing.T) {
-	for step, rule := range map[string]vfs.Rule{
-		"create the data directory":            {Op: vfs.OpStat, Name: layout.Snap},
-		"create a directory for damaged files": {Op: vfs.OpMkdir, Name: layout.Damaged},
-		"rename":                               {Op: vfs.OpRename, Name: layout.DB},
+	for step, rule := range map[string]vfstest.Rule{
+		"create the data directory":            {Op: vfstest.OpStat, Name: layout.Snap},
+		"create a directory for damaged files": {Op: vfstest.OpMkdir, Name: layout.Damaged},
+		"rename":                               {Op: vfstest.OpRename, Name: layout.DB},
 	} {
 		withDamage(t, damage.Database, func(m *member) {
 			rule.Err = syscall.EIO

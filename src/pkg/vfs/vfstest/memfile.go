@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"fmt"
@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"quoin.dev/pkg/vfs"
 )
 
 const (
@@ -218,7 +220,7 @@ func (f *memFile) Datasync() error { return f.Sync() }
 func (f *memFile) TryLock() error {
 	return f.do("lock", true, func() error {
 		if f.node.locked != nil && f.node.locked != f {
-			return ErrLocked
+			return vfs.ErrLocked
 		}
 		f.node.locked = f
 		return nil

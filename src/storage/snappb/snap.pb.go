@@ -85,7 +85,7 @@ const file_snappb_snap_proto_rawDesc = "" +
 	"\x11snappb/snap.proto\x12\fquoin.snappb\"0\n" +
 	"\bsnapshot\x12\x10\n" +
 	"\x03crc\x18\x01 \x01(\rR\x03crc\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04dataB\x16Z\x14quoin.dev/api/snappb"
+	"\x04data\x18\x02 \x01(\fR\x04dataB\x1aZ\x18quoin.dev/storage/snappb"
 
 var (
 	file_snappb_snap_proto_rawDescOnce sync.Once

@@ -1,7 +1,9 @@
-package vfs
+package vfstest
+
+import "quoin.dev/pkg/vfs"
 
 type faultFile struct {
-	File
+	vfs.File
 	fault *Fault
 }
 

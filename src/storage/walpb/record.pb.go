@@ -163,7 +163,7 @@ const file_walpb_record_proto_rawDesc = "" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x120\n" +
 	"\n" +
-	"conf_state\x18\x03 \x01(\v2\x11.raftpb.ConfStateR\tconfStateB\x15Z\x13quoin.dev/api/walpb"
+	"conf_state\x18\x03 \x01(\v2\x11.raftpb.ConfStateR\tconfStateB\x19Z\x17quoin.dev/storage/walpb"
 
 var (
 	file_walpb_record_proto_rawDescOnce sync.Once

@@ -1,4 +1,4 @@
-package api_test
+package main
 
 import (
 	"path"
@@ -13,14 +13,14 @@ import (
 
 	"quoin.dev/api/authpb"
 	"quoin.dev/api/etcdserverpb"
-	"quoin.dev/api/leasepb"
 	"quoin.dev/api/membershippb"
 	"quoin.dev/api/mvccpb"
-	"quoin.dev/api/snappb"
 	"quoin.dev/api/v3electionpb"
 	"quoin.dev/api/v3lockpb"
 	"quoin.dev/api/versionpb"
-	"quoin.dev/api/walpb"
+	"quoin.dev/storage/leasepb"
+	"quoin.dev/storage/snappb"
+	"quoin.dev/storage/walpb"
 )
 
 // linked are the descriptors of every .proto file of the API, ours and that of raft.
@@ -43,10 +43,6 @@ var linked = []protoreflect.FileDescriptor{
 // notInEtcd are the .proto files that have no reference to be compared with.
 var notInEtcd = []string{"usagepb/usage.proto"}
 
-// ownNames is in front of every name in Go's registry of types, which a program shares with the client of etcd. The options for versions
-// have numbers of their own there, too: 1000 above those of etcd.
-const ownNames = "quoin."
-
 // published is the name in the .proto file, which is that on the wire.
 func published(d protoreflect.Descriptor) string {
 	return strings.TrimPrefix(string(d.FullName()), ownNames)
@@ -54,7 +50,7 @@ func published(d protoreflect.Descriptor) string {
 
 func protoFiles(t *testing.T) []string {
 	t.Helper()
-	files, err := filepath.Glob("*/*.proto")
+	files, err := filepath.Glob("../../src/*/*/*.proto")
 	if err != nil || len(files)+1 != len(linked)+len(notInEtcd) {
 		t.Fatalf("%d .proto files (error %v), while the test compares %d and that of raft, and skips %v", len(files), err, len(linked)-1, notInEtcd)
 	}
@@ -77,6 +73,7 @@ func compiled() []wireFile {
 		}
 		for i := range fd.Extensions().Len() {
 			x := fd.Extensions().Get(i)
+			// Go's registry has other numbers for these options than the .proto file: 1000 above those of etcd.
 			f.Extensions = append(f.Extensions, wireExtension{
 				Name: published(x), Number: int(x.Number()) - 1000, Extends: published(x.ContainingMessage()),
 				Label: x.Cardinality().String(), Type: typeName(x),

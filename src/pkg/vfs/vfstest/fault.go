@@ -1,10 +1,12 @@
-package vfs
+package vfstest
 
 import (
 	"io/fs"
 	"path/filepath"
 	"sync"
 	"time"
+
+	"quoin.dev/pkg/vfs"
 )
 
 // Op names an operation that a Rule can break.
@@ -47,7 +49,7 @@ type Rule struct {
 //
 // The mutex guards the rules and their counters, and is not held while an operation runs.
 type Fault struct {
-	next FS
+	next vfs.FS
 
 	mu    sync.Mutex
 	rules []*ruleState
@@ -59,7 +61,7 @@ type ruleState struct {
 }
 
 // NewFault wraps next.
-func NewFault(next FS, rules ...Rule) *Fault {
+func NewFault(next vfs.FS, rules ...Rule) *Fault {
 	f := &Fault{next: next}
 	for _, r := range rules {
 		f.Add(r)
@@ -122,7 +124,7 @@ func (f *Fault) matching(op Op, name string) []Rule {
 }
 
 // OpenFile implements FS.
-func (f *Fault) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
+func (f *Fault) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
 	if _, err := f.check(OpOpen, name); err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"errors"
@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"quoin.dev/pkg/vfs"
 )
 
 func must(t testing.TB, errs ...error) {
@@ -23,17 +25,17 @@ func must(t testing.TB, errs ...error) {
 	}
 }
 
-func put(t testing.TB, fsys FS, name, content string) {
+func put(t testing.TB, fsys vfs.FS, name, content string) {
 	t.Helper()
-	f, err := Create(fsys, name, 0o600)
+	f, err := vfs.Create(fsys, name, 0o600)
 	must(t, err)
 	_, err = io.WriteString(f, content)
 	must(t, err, f.Sync(), f.Close())
 }
 
-func get(t testing.TB, fsys FS, name string) string {
+func get(t testing.TB, fsys vfs.FS, name string) string {
 	t.Helper()
-	b, err := ReadFile(fsys, name)
+	b, err := vfs.ReadFile(fsys, name)
 	must(t, err)
 	return string(b)
 }
@@ -41,11 +43,11 @@ func get(t testing.TB, fsys FS, name string) string {
 // TestMemTwin runs the same random operations on the memory and on the real file system.
 func TestMemTwin(t *testing.T) {
 	root := t.TempDir()
-	twins := []FS{NewMem(), OS()}
+	twins := []vfs.FS{NewMem(), vfs.OS()}
 	dirs := []string{"/root", root}
 	must(t, twins[0].MkdirAll(dirs[0], 0o700))
 	rng := rand.New(rand.NewPCG(1, 1))
-	files := make([]File, 2)
+	files := make([]vfs.File, 2)
 	for step := range 4000 {
 		op, name, other := rng.IntN(12), string('a'+rune(rng.IntN(4))), string('a'+rune(rng.IntN(4)))
 		offset, size, fill := rng.Int64N(20000), rng.IntN(9000), byte(rng.Uint32())
@@ -128,23 +130,23 @@ func kinds(run func() (string, error)) string {
 }
 
 func TestLock(t *testing.T) {
-	for _, fsys := range []FS{OS(), NewMem()} {
+	for _, fsys := range []vfs.FS{vfs.OS(), NewMem()} {
 		name := filepath.Join(t.TempDir(), "f")
 		must(t, fsys.MkdirAll(filepath.Dir(name), 0o700))
 		put(t, fsys, name, "x")
-		f, err := Lock(fsys, name)
+		f, err := vfs.Lock(fsys, name)
 		must(t, err)
-		if _, err := Lock(fsys, name); !errors.Is(err, ErrLocked) {
+		if _, err := vfs.Lock(fsys, name); !errors.Is(err, vfs.ErrLocked) {
 			t.Fatalf("%T: %v", fsys, err)
 		}
 		must(t, fsys.Rename(name, name+"2"))
-		if _, err := Lock(fsys, name+"2"); !errors.Is(err, ErrLocked) {
+		if _, err := vfs.Lock(fsys, name+"2"); !errors.Is(err, vfs.ErrLocked) {
 			t.Fatalf("%T: a lock does not end with the name: %v", fsys, err)
 		}
 		must(t, f.Close())
-		f, err = Lock(fsys, name+"2")
+		f, err = vfs.Lock(fsys, name+"2")
 		must(t, err, fsys.Remove(name+"2"), f.Close())
-		if _, err := Lock(fsys, name); !errors.Is(err, fs.ErrNotExist) {
+		if _, err := vfs.Lock(fsys, name); !errors.Is(err, fs.ErrNotExist) {
 			t.Fatalf("%T: %v", fsys, err)
 		}
 	}
@@ -182,17 +184,17 @@ func TestPowerCut(t *testing.T) {
 	if got := get(t, m.PowerCut(nil), "/d/e/renamed"); got != "OLDER" {
 		t.Fatalf("an unsynced truncation took %q", got)
 	}
-	if _, err := Lock(kept, "/d/e/renamed"); err != nil {
+	if _, err := vfs.Lock(kept, "/d/e/renamed"); err != nil {
 		t.Fatalf("a lock survived: %v", err)
 	}
 }
 
-type missingDrive struct{ FS }
+type missingDrive struct{ vfs.FS }
 
 func (missingDrive) Stat(string) (fs.FileInfo, error) { return nil, fs.ErrNotExist }
 
 func TestMkdirAllOnAMissingDrive(t *testing.T) {
-	if err := MkdirAll(missingDrive{}, "/a/b", 0o700); !errors.Is(err, fs.ErrNotExist) {
+	if err := vfs.MkdirAll(missingDrive{}, "/a/b", 0o700); !errors.Is(err, fs.ErrNotExist) {
 		t.Fatalf("got %v, want %v", err, fs.ErrNotExist)
 	}
 }
@@ -200,14 +202,14 @@ func TestMkdirAllOnAMissingDrive(t *testing.T) {
 // TestMkdirAll: every directory on the way survives.
 func TestMkdirAll(t *testing.T) {
 	m := NewMem()
-	must(t, MkdirAll(m, "/a/b/c", 0o700), MkdirAll(m, "/a/b/c", 0o700), MkdirAll(m, "/a/d", 0o700))
+	must(t, vfs.MkdirAll(m, "/a/b/c", 0o700), vfs.MkdirAll(m, "/a/b/c", 0o700), vfs.MkdirAll(m, "/a/d", 0o700))
 	for _, name := range []string{"/a/b/c", "/a/d"} {
 		if _, err := m.PowerCut(nil).Stat(name); err != nil {
 			t.Fatal(err)
 		}
 	}
 	real := filepath.Join(t.TempDir(), "x", "y")
-	must(t, MkdirAll(OS(), real, 0o700))
+	must(t, vfs.MkdirAll(vfs.OS(), real, 0o700))
 	if info, err := os.Stat(real); err != nil || !info.IsDir() {
 		t.Fatal(info, err)
 	}
@@ -217,8 +219,8 @@ func TestMkdirAll(t *testing.T) {
 // Without waiting for the disk everything works, and nothing is left when the power goes.
 func TestNoSync(t *testing.T) {
 	m := NewMem()
-	fsys := NoSync(m)
-	must(t, WriteFile(fsys, "/f", "/f.tmp", 0o600, func(w io.Writer) error { _, err := io.WriteString(w, "x"); return err }))
+	fsys := vfs.NoSync(m)
+	must(t, vfs.WriteFile(fsys, "/f", "/f.tmp", 0o600, func(w io.Writer) error { _, err := io.WriteString(w, "x"); return err }))
 	f, err := fsys.OpenFile("/f", os.O_RDWR, 0)
 	must(t, err)
 	must(t, f.Datasync(), f.Close())
@@ -256,9 +258,9 @@ func TestFault(t *testing.T) {
 	broken := errors.New("broken")
 	mem := NewMem()
 	f := NewFault(mem, Rule{Op: OpWrite, Name: "*.wal", Skip: 1, Times: 1, Err: broken, ShortBytes: 2})
-	file, err := Create(f, "/x.wal", 0o600)
+	file, err := vfs.Create(f, "/x.wal", 0o600)
 	must(t, err)
-	other, err := Create(f, "/other", 0o600)
+	other, err := vfs.Create(f, "/other", 0o600)
 	must(t, err)
 	for _, want := range []error{nil, broken, nil} {
 		_, err := file.Write([]byte("abcd"))
@@ -277,7 +279,7 @@ func TestFault(t *testing.T) {
 		OpTruncate:    func() error { return file.Truncate(1) },
 		OpPreallocate: func() error { return file.Preallocate(10) },
 		OpLock:        file.TryLock,
-		OpOpen:        func() error { _, err := Open(f, "/other"); return err },
+		OpOpen:        func() error { _, err := vfs.Open(f, "/other"); return err },
 		OpRename:      func() error { return f.Rename("/other", "/another") },
 		OpRemove:      func() error { return f.Remove("/other") },
 		OpMkdir:       func() error { return f.MkdirAll("/d", 0o700) },
@@ -313,8 +315,8 @@ func TestFault(t *testing.T) {
 func TestWriteFile(t *testing.T) {
 	mem := NewMem()
 	broken := errors.New("broken")
-	write := func(fsys FS, content string) error {
-		return WriteFile(fsys, "/f", "/tmp-f", 0o600, func(w io.Writer) error {
+	write := func(fsys vfs.FS, content string) error {
+		return vfs.WriteFile(fsys, "/f", "/tmp-f", 0o600, func(w io.Writer) error {
 			_, err := io.WriteString(w, content)
 			return err
 		})
@@ -336,9 +338,9 @@ func TestWriteFile(t *testing.T) {
 
 func TestSyncReportsLostWritesOnce(t *testing.T) {
 	mem := NewMem()
-	clean, err := Create(mem, "/clean", 0o600)
+	clean, err := vfs.Create(mem, "/clean", 0o600)
 	must(t, err)
-	dirty, err := Create(mem, "/dirty", 0o600)
+	dirty, err := vfs.Create(mem, "/dirty", 0o600)
 	must(t, err)
 	_, err = io.WriteString(dirty, "lost")
 	must(t, err, mem.SyncDir("/"))

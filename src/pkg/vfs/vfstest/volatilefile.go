@@ -1,22 +1,24 @@
-package vfs
+package vfstest
 
 import (
 	"errors"
 	"io/fs"
 	"os"
 	"slices"
+
+	"quoin.dev/pkg/vfs"
 )
 
 // volatileFile is a file whose end a power loss may cut off. It stays in Volatile.files until it is both synced and closed.
 type volatileFile struct {
-	File
+	vfs.File
 	fsys        *Volatile
 	link        string // in the scratch directory; unlike the name, it survives renames
 	syncedBytes int64  // guarded by fsys.mu
 }
 
 // OpenFile implements FS.
-func (v *Volatile) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
+func (v *Volatile) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
 	if flag&os.O_CREATE == 0 {
 		return v.next.OpenFile(name, flag, perm)
 	}

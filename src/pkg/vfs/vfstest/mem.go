@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"io/fs"
@@ -10,6 +10,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"quoin.dev/pkg/vfs"
 )
 
 // Mem is an in-memory file system that tracks the synced state separately from the visible state. Files are sparse: memory is
@@ -73,7 +75,7 @@ func (m *Mem) findParent(op, name string) (*memNode, string, error) {
 }
 
 // OpenFile implements FS with the flags of package os.
-func (m *Mem) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
+func (m *Mem) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	dir, base, err := m.findParent("open", name)
@@ -149,7 +151,7 @@ func (m *Mem) RemoveAll(name string) error {
 	if err == nil {
 		delete(dir.children, base)
 	}
-	return ignoreNotExist(err)
+	return vfs.IgnoreNotExist(err)
 }
 
 // MkdirAll implements FS. A new directory is durable after SyncDir of its parent, as a new file is.

@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"errors"
@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"quoin.dev/pkg/vfs"
 )
 
 // Volatile changes real files, and remembers how to undo what is not synced. It simulates a power loss where Mem cannot, because other
@@ -18,7 +20,7 @@ import (
 // are durable at once. A rename is atomic, and a sync of either directory makes it durable. A change survives only together with the
 // earlier changes of the same directory, and of the paths above and below it.
 type Volatile struct {
-	next    FS
+	next    vfs.FS
 	scratch string
 
 	mu      sync.Mutex // guards the fields below; held across changes, so that they are recorded in order, but not across syncs
@@ -36,7 +38,9 @@ type change struct {
 
 // NewVolatile wraps next, which must be OS or wrap it. Replaced and removed files are kept in the directory scratch, which is created
 // when needed. It must be on the same device, and that must support hard links.
-func NewVolatile(next FS, scratch string) *Volatile { return &Volatile{next: next, scratch: scratch} }
+func NewVolatile(next vfs.FS, scratch string) *Volatile {
+	return &Volatile{next: next, scratch: scratch}
+}
 
 // save links or moves name into the scratch directory.
 func (v *Volatile) save(name string, how func(from, to string) error) (saved string, err error) {
@@ -96,7 +100,7 @@ func (v *Volatile) RemoveAll(name string) error {
 	if err == nil {
 		v.changes = append(v.changes, &change{paths: []string{name}, saved: saved})
 	}
-	return ignoreNotExist(err)
+	return vfs.IgnoreNotExist(err)
 }
 
 // MkdirAll implements FS.
@@ -189,7 +193,7 @@ func (v *Volatile) PowerCut(keep func() bool) (lost []string, err error) {
 	err = errors.Join(err, v.commit(func(*change) bool { return keep() }))
 	for _, c := range slices.Backward(v.changes) {
 		if c.undo != nil {
-			err = errors.Join(err, ignoreNotExist(c.undo())) // other code may have removed the file
+			err = errors.Join(err, vfs.IgnoreNotExist(c.undo())) // other code may have removed the file
 		}
 		if c.saved != "" {
 			err = errors.Join(err, os.Rename(c.saved, c.paths[0]))

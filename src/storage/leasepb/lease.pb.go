@@ -189,7 +189,7 @@ const file_leasepb_lease_proto_rawDesc = "" +
 	"\x14LeaseInternalRequest\x12b\n" +
 	"\x16LeaseTimeToLiveRequest\x18\x01 \x01(\v2*.quoin.etcdserverpb.LeaseTimeToLiveRequestR\x16LeaseTimeToLiveRequest\"~\n" +
 	"\x15LeaseInternalResponse\x12e\n" +
-	"\x17LeaseTimeToLiveResponse\x18\x01 \x01(\v2+.quoin.etcdserverpb.LeaseTimeToLiveResponseR\x17LeaseTimeToLiveResponseB\x17Z\x15quoin.dev/api/leasepbb\x06proto3"
+	"\x17LeaseTimeToLiveResponse\x18\x01 \x01(\v2+.quoin.etcdserverpb.LeaseTimeToLiveResponseR\x17LeaseTimeToLiveResponseB\x1bZ\x19quoin.dev/storage/leasepbb\x06proto3"
 
 var (
 	file_leasepb_lease_proto_rawDescOnce sync.Once

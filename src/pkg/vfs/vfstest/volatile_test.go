@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"errors"
@@ -9,10 +9,12 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"quoin.dev/pkg/vfs"
 )
 
 // filesBelow returns the contents of all files below dir, by path. A directory has the content "/".
-func filesBelow(t *testing.T, fsys FS, dir string) map[string]string {
+func filesBelow(t *testing.T, fsys vfs.FS, dir string) map[string]string {
 	entries, err := fsys.ReadDir(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -22,7 +24,7 @@ func filesBelow(t *testing.T, fsys FS, dir string) map[string]string {
 		path, data := filepath.Join(dir, e.Name()), []byte("/")
 		if e.IsDir() {
 			maps.Copy(files, filesBelow(t, fsys, path))
-		} else if data, err = ReadFile(fsys, path); err != nil {
+		} else if data, err = vfs.ReadFile(fsys, path); err != nil {
 			t.Fatal(err)
 		}
 		files[path] = string(data)
@@ -30,7 +32,7 @@ func filesBelow(t *testing.T, fsys FS, dir string) map[string]string {
 	return files
 }
 
-func appendText(fsys FS, name, text string, sync bool) error {
+func appendText(fsys vfs.FS, name, text string, sync bool) error {
 	f, err := fsys.OpenFile(name, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
@@ -48,12 +50,12 @@ func appendText(fsys FS, name, text string, sync bool) error {
 func TestVolatileLosesWhatMemLoses(t *testing.T) {
 	for seed := range uint64(50) {
 		r, top := rand.New(rand.NewPCG(seed, 0)), t.TempDir()
-		v, mem := NewVolatile(NoSync(OS()), t.TempDir()), NewMem()
+		v, mem := NewVolatile(vfs.NoSync(vfs.OS()), t.TempDir()), NewMem()
 		for step := range 40 {
 			dir, op, n := filepath.Join(top, fmt.Sprint(r.IntN(2))), r.IntN(6), r.IntN(3)
 			name, other := filepath.Join(dir, fmt.Sprint(n)), filepath.Join(dir, fmt.Sprint((n+1)%3))
-			for _, fsys := range []FS{v, mem} {
-				err := MkdirAll(fsys, dir, 0o700)
+			for _, fsys := range []vfs.FS{v, mem} {
+				err := vfs.MkdirAll(fsys, dir, 0o700)
 				switch {
 				case err != nil:
 				case op < 2:
@@ -67,7 +69,7 @@ func TestVolatileLosesWhatMemLoses(t *testing.T) {
 				default:
 					err = fsys.SyncDir(dir)
 				}
-				if ignoreNotExist(err) != nil {
+				if vfs.IgnoreNotExist(err) != nil {
 					t.Fatal(err)
 				}
 			}
@@ -84,7 +86,7 @@ func TestVolatileLosesWhatMemLoses(t *testing.T) {
 
 func TestVolatileKeepsWhatASyncDependsOn(t *testing.T) {
 	t.Chdir(t.TempDir())
-	v := NewVolatile(NoSync(OS()), t.TempDir())
+	v := NewVolatile(vfs.NoSync(vfs.OS()), t.TempDir())
 	err := errors.Join(
 		v.MkdirAll("a", 0o700), v.MkdirAll("b", 0o700), appendText(v, "a/file", "text", true), v.Rename("a/file", "b/file"), v.SyncDir("b"),
 		v.Remove("a"), v.Rename("b", "c"), v.Remove("c/file"), v.MkdirAll("b/new", 0o700), v.RemoveAll("c"))

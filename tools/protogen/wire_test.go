@@ -1,4 +1,4 @@
-package api_test
+package main
 
 import (
 	"bytes"
@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// The types below mirror testdata/wire.json. Decoding refuses unknown fields, so every fact of the file is either compared
-// or listed here as not to be.
+// The types below mirror testdata/wire.json, which describes the messages of etcd 3.7.3.
+// Decoding refuses unknown fields, so every fact of the file is either compared or listed here as not to be.
 type (
 	wireFile struct {
 		File, Package, Syntax string

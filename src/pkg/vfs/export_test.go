@@ -1,0 +1,6 @@
+package vfs
+
+const (
+	DirectFlag      = directFlag
+	DirectReadBytes = directReadBytes
+)
