@@ -104,7 +104,7 @@ func TestCompactionCancelsOnlyWhoNeedsWhatIsGone(t *testing.T) {
 	now := s.put("a", "")
 	behind := r.watch(&pb.WatchCreateRequest{Key: []byte("a")})
 	ahead := r.watch(&pb.WatchCreateRequest{Key: []byte("a"), StartRevision: now + 6})
-	r.until("stream to the cluster", func() bool { n, _ := s.streams.count(); return n == 1 })
+	testkit.WaitFor(t, "the watch reaches the cluster", func() bool { n, _ := s.streams.count(); return n == 1 })
 	s.streams.change(rpctypes.ErrGRPCStopped, cut)
 	for range 5 {
 		now = s.put("a", "")
