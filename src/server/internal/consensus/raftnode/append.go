@@ -14,41 +14,48 @@ import (
 func (n *Node) InWAL(f func() error) { n.appends.push(appendWork{job: f}) }
 
 // queueAppend hands a MsgStorageAppend to the appender, and the snapshot in it to the applier.
-func (n *Node) queueAppend(m *raftpb.Message) {
-	n.dropRepeatedAcks(m)
-	n.appends.push(appendWork{
+func (c *core) queueAppend(m *raftpb.Message) {
+	c.dropRepeatedAcks(m)
+	c.appends.push(appendWork{
 		snapshot: m.GetSnapshot(), entries: slices.Clip(m.GetEntries()), state: hardStateOf(m), responses: m.GetResponses(),
-		synced: n.barrier.appending(m),
+		synced: c.barrier.appending(m),
 	})
 	if m.GetSnapshot() != nil {
-		n.applies.push(applyWork{snapshot: m.GetSnapshot()})
+		c.applies.push(applyWork{snapshot: m.GetSnapshot()})
 	}
 }
 
-// runAppender makes log entries durable. It writes a step of the queued work, fsyncs once, and then sends the responses.
-func (n *Node) runAppender() {
-	defer n.appends.end()
+// appender is the state of the goroutine that writes the WAL.
+type appender struct {
+	*Node
+	lastState  *raftpb.HardState // the last one that it has written
+	warnedSlow time.Time         // its last warning of a slow write
+}
+
+// run makes log entries durable. It writes a step of the queued work, fsyncs once, and then sends the responses.
+func (a *appender) run() {
+	defer a.appends.end()
 	var work []appendWork
 	var changes unsynced
 	for stepBytes := int64(minStepBytes); ; {
-		if work, changes = n.appends.take(work, stepBytes); work == nil {
+		if work, changes = a.appends.take(work, stepBytes); work == nil {
 			return
 		}
-		n.writing.Begin()
-		if err := n.persist(work); err != nil {
-			n.cfg.Fatal(err)
+		a.writing.Begin()
+		if err := a.persist(work); err != nil {
+			a.cfg.Fatal(err)
 			return
 		}
-		took := n.writing.End()
-		n.logSlowWrite(took)
-		n.compareWrite(changes, took)
+		took := a.writing.End()
+		a.logSlowWrite(took)
+		a.compareWrite(changes, took)
 		if changes.bytes > 0 {
-			stepBytes = nextStep(stepBytes, changes.bytes, took, max(n.electionTimeout()/2, 2*time.Duration(n.pace.quorum.delay.Load())))
-			n.lastWriteBytes.Store(min(changes.bytes, stepBytes))
+			stepBytes = nextStep(stepBytes, changes.bytes, took, max(a.electionTimeout()/2, 2*time.Duration(a.quorumDelay.Load())))
+			a.lastWriteBytes.Store(min(changes.bytes, stepBytes))
 		}
-		n.storedCommit.Store(max(n.StoredCommit(), n.lastState.GetCommit()))
-		n.appends.written()
-		n.sendResponses(work)
+		a.storedCommit.Store(max(a.StoredCommit(), a.lastState.GetCommit()))
+		a.appends.written()
+		a.sendResponses(work)
 	}
 }
 
@@ -65,7 +72,7 @@ func nextStep(stepBytes, bytes int64, took, target time.Duration) int64 {
 func (n *Node) StoredCommit() uint64 { return n.storedCommit.Load() }
 
 // persist returns when all of work is durable. It keeps raft's order, since a snapshot drops the entries that came before it.
-func (n *Node) persist(work []appendWork) error {
+func (a *appender) persist(work []appendWork) error {
 	mustSync := false
 	for _, w := range work {
 		if w.job != nil {
@@ -76,21 +83,21 @@ func (n *Node) persist(work []appendWork) error {
 		}
 		// Persist a received snapshot first: its hard state commits entries that exist only in the snapshot.
 		if w.snapshot != nil {
-			if err := n.persistSnapshot(w.snapshot); err != nil {
+			if err := a.persistSnapshot(w.snapshot); err != nil {
 				return err
 			}
 		}
-		if err := n.cfg.WAL.Append(w.state, w.entries); err != nil {
+		if err := a.cfg.WAL.Append(w.state, w.entries); err != nil {
 			return fmt.Errorf("raftnode: append to the WAL: %w", err)
 		}
 		mustSync = mustSync || w.synced != nil || len(w.entries) > 0 || w.snapshot != nil
 		if w.state != nil {
-			mustSync = mustSync || w.state.GetTerm() != n.lastState.GetTerm() || w.state.GetVote() != n.lastState.GetVote()
-			n.lastState = w.state
+			mustSync = mustSync || w.state.GetTerm() != a.lastState.GetTerm() || w.state.GetVote() != a.lastState.GetVote()
+			a.lastState = w.state
 		}
 	}
 	if mustSync {
-		if err := n.cfg.WAL.Sync(); err != nil {
+		if err := a.cfg.WAL.Sync(); err != nil {
 			return fmt.Errorf("raftnode: sync the WAL: %w", err)
 		}
 	}
@@ -98,34 +105,34 @@ func (n *Node) persist(work []appendWork) error {
 }
 
 // persistSnapshot records a received snapshot.
-func (n *Node) persistSnapshot(snapshot *raftpb.Snapshot) error {
-	if err := n.cfg.WAL.Sync(); err != nil {
+func (a *appender) persistSnapshot(snapshot *raftpb.Snapshot) error {
+	if err := a.cfg.WAL.Sync(); err != nil {
 		return fmt.Errorf("raftnode: sync the WAL before a snapshot: %w", err)
 	}
-	if err := n.cfg.SaveSnapshot(snapshot); err != nil {
+	if err := a.cfg.SaveSnapshot(snapshot); err != nil {
 		return fmt.Errorf("raftnode: record snapshot at index %d: %w", snapshot.GetMetadata().GetIndex(), err)
 	}
 	return nil
 }
 
 // sendResponses sends the messages that waited for the fsync: acknowledgements and votes, to other members and to the core.
-func (n *Node) sendResponses(work []appendWork) {
+func (a *appender) sendResponses(work []appendWork) {
 	var remote, own []*raftpb.Message
 	for _, w := range work {
 		if w.synced != nil {
 			close(w.synced)
 		}
 		for _, r := range w.responses {
-			if r.GetTo() == n.cfg.ID {
+			if r.GetTo() == a.cfg.ID {
 				own = append(own, r)
 			} else {
 				remote = append(remote, r)
 			}
 		}
 	}
-	n.send(remote)
+	a.send(remote)
 	if len(own) > 0 {
-		n.inbox.addMessages(own...)
+		a.inbox.addMessages(own...)
 	}
 }
 

@@ -7,13 +7,13 @@ import "go.etcd.io/raft/v3/raftpb"
 func (n *Node) Applied() uint64 { return n.applied.Load() }
 
 // noteApplied advances Applied if m is a storage response. The core calls it after stepping m.
-func (n *Node) noteApplied(m *raftpb.Message) {
+func (c *core) noteApplied(m *raftpb.Message) {
 	switch m.GetType() {
 	case raftpb.MsgStorageApplyResp:
 		if last := len(m.GetEntries()) - 1; last >= 0 {
-			n.applied.Store(max(n.applied.Load(), m.GetEntries()[last].GetIndex()))
+			c.applied.Store(max(c.applied.Load(), m.GetEntries()[last].GetIndex()))
 		}
 	case raftpb.MsgStorageAppendResp:
-		n.applied.Store(max(n.applied.Load(), m.GetSnapshot().GetMetadata().GetIndex()))
+		c.applied.Store(max(c.applied.Load(), m.GetSnapshot().GetMetadata().GetIndex()))
 	}
 }

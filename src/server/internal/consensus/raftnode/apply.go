@@ -14,49 +14,52 @@ type applyWork struct {
 	after <-chan struct{}
 }
 
-// runApplier feeds the state machine in log order.
-func (n *Node) runApplier() {
+// applier is the goroutine that calls the state machine. It has no state of its own.
+type applier struct{ *Node }
+
+// run feeds the state machine in log order.
+func (a *applier) run() {
 	var work []applyWork
 	for {
 		var ok bool
-		if work, ok = n.applies.takeAll(work); !ok {
+		if work, ok = a.applies.takeAll(work); !ok {
 			return
 		}
 		for _, w := range work {
-			if !n.awaitDisk(w) {
+			if !a.awaitDisk(w) {
 				return
 			}
 			if w.snapshot != nil {
-				n.cfg.Machine.Install(w.snapshot)
+				a.cfg.Machine.Install(w.snapshot)
 				continue
 			}
-			n.cfg.Machine.Apply(w.message.GetEntries())
-			n.inbox.addMessages(w.message.GetResponses()...)
+			a.cfg.Machine.Apply(w.message.GetEntries())
+			a.inbox.addMessages(w.message.GetResponses()...)
 		}
 	}
 }
 
 // awaitDisk waits for the WAL as far as w needs that. It returns false if the node has stopped first.
-func (n *Node) awaitDisk(w applyWork) bool {
+func (a *applier) awaitDisk(w applyWork) bool {
 	// A snapshot is installed only after the hard state that commits it is durable. Otherwise a restart would ignore the snapshot
 	// record and find the database ahead of the log.
 	index, slackBytes := w.snapshot.GetMetadata().GetIndex(), int64(0)
 	if entries := w.message.GetEntries(); len(entries) > 0 {
-		index, slackBytes = entries[len(entries)-1].GetIndex(), n.cfg.Limits.UnsyncedBytes
+		index, slackBytes = entries[len(entries)-1].GetIndex(), a.cfg.Limits.UnsyncedBytes
 	}
-	if w.after == nil && !n.appends.exceeds(index, slackBytes) {
+	if w.after == nil && !a.appends.exceeds(index, slackBytes) {
 		return true
 	}
-	n.awaitingDisk.Begin()
-	defer n.awaitingDisk.End()
+	a.awaitingDisk.Begin()
+	defer a.awaitingDisk.End()
 	if w.after != nil {
 		select {
 		case <-w.after:
-		case <-n.stop:
+		case <-a.stop:
 			return false
 		}
 	}
-	return n.appends.await(index, slackBytes)
+	return a.appends.await(index, slackBytes)
 }
 
 // AwaitingDiskFor returns how long the state machine has been waiting for the WAL, or 0 if it is not.

@@ -11,8 +11,7 @@ import (
 // acknowledges an entry once it is on disk, however far its state machine is behind.
 type backlog struct {
 	arrivedBytes atomic.Int64  // of MsgApps in the inbox
-	loggedBytes  atomic.Int64  // the sum of appends
-	appends      []loggedRange // core only; ascending
+	loggedBytes  atomic.Int64  // of the core's unappliedAppends
 	progress     chan struct{} // capacity 1: a token means that the core has worked
 }
 
@@ -22,26 +21,36 @@ type loggedRange struct {
 	bytes int64
 }
 
-// append counts entries that raft has added to its log, in place of any at the same indexes.
-func (b *backlog) append(entries []*raftpb.Entry) {
+// unappliedAppends lists the appends that are not applied, in ascending order.
+type unappliedAppends []loggedRange
+
+// append records entries that raft has added to its log, in place of any at the same indexes. It returns the change in size.
+func (u *unappliedAppends) append(entries []*raftpb.Entry) (bytes int64) {
 	if len(entries) == 0 {
-		return
+		return 0
+	}
+	for n := len(*u); n > 0 && (*u)[n-1].last >= entries[0].GetIndex(); n-- {
+		bytes -= (*u)[n-1].bytes
+		*u = (*u)[:n-1]
 	}
 	r := loggedRange{last: entries[len(entries)-1].GetIndex(), bytes: dataBytes(entries)}
-	for n := len(b.appends); n > 0 && b.appends[n-1].last >= entries[0].GetIndex(); n-- {
-		b.loggedBytes.Add(-b.appends[n-1].bytes)
-		b.appends = b.appends[:n-1]
-	}
-	b.appends = append(b.appends, r)
-	b.loggedBytes.Add(r.bytes)
+	*u = append(*u, r)
+	return bytes + r.bytes
 }
 
-// advance forgets the entries up to applied, and wakes AwaitCapacity.
-func (b *backlog) advance(applied uint64) {
-	for len(b.appends) > 0 && b.appends[0].last <= applied {
-		b.loggedBytes.Add(-b.appends[0].bytes)
-		b.appends = b.appends[1:]
+// dropThrough forgets the appends up to applied, and returns their size.
+func (u *unappliedAppends) dropThrough(applied uint64) (bytes int64) {
+	for len(*u) > 0 && (*u)[0].last <= applied {
+		bytes += (*u)[0].bytes
+		*u = (*u)[1:]
 	}
+	return bytes
+}
+
+// release subtracts what the core has handled and what has been applied, and wakes AwaitCapacity.
+func (b *backlog) release(arrivedBytes, loggedBytes int64) {
+	b.arrivedBytes.Add(-arrivedBytes)
+	b.loggedBytes.Add(-loggedBytes)
 	select {
 	case b.progress <- struct{}{}:
 	default:

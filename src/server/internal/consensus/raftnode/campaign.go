@@ -41,68 +41,68 @@ func (c *confChangeIndexes) dropThrough(index uint64) (dropped bool) {
 }
 
 // trackInitialLog records the membership changes in the log that the node starts with.
-func (n *Node) trackInitialLog() error {
-	for i := range n.cfg.Bootstrap {
-		n.confChanges = append(n.confChanges, uint64(i+1))
+func (c *core) trackInitialLog() error {
+	for i := range c.cfg.Bootstrap {
+		c.confChanges = append(c.confChanges, uint64(i+1))
 	}
-	first, err := n.cfg.Storage.FirstIndex()
+	first, err := c.cfg.Storage.FirstIndex()
 	if err != nil {
 		return err
 	}
-	last, err := n.cfg.Storage.LastIndex()
+	last, err := c.cfg.Storage.LastIndex()
 	if err != nil || last < first {
 		return err
 	}
-	entries, err := n.cfg.Storage.Entries(first, last+1, math.MaxUint64)
-	n.confChanges.track(entries)
-	n.barrier.track(entries, n.raw.BasicStatus().HardState.GetCommit())
+	entries, err := c.cfg.Storage.Entries(first, last+1, math.MaxUint64)
+	c.confChanges.track(entries)
+	c.barrier.track(entries, c.raw.BasicStatus().HardState.GetCommit())
 	return err
 }
 
 // confChangePending reports whether an unapplied membership change would make raft refuse to campaign.
-func (n *Node) confChangePending() bool {
-	s := n.raw.BasicStatus()
-	return n.confChanges.pending(s.Applied, s.HardState.GetCommit())
+func (c *core) confChangePending() bool {
+	s := c.raw.BasicStatus()
+	return c.confChanges.pending(s.Applied, s.HardState.GetCommit())
 }
 
 // Campaign starts an election now, so that a single member need not wait for its election timeout. It does nothing if the node is
 // not a voter, is a candidate already, or has a membership change to apply. The caller may retry.
 func (n *Node) Campaign() {
-	n.inbox.addCall(func(raw *raft.RawNode) {
-		s := raw.Status()
-		if _, voter := s.Config.Voters.IDs()[n.cfg.ID]; voter && s.RaftState != raft.StateCandidate {
-			n.campaign()
+	n.inbox.addCall(func(c *core) {
+		s := c.raw.Status()
+		if _, voter := s.Config.Voters.IDs()[c.cfg.ID]; voter && s.RaftState != raft.StateCandidate {
+			c.campaign()
 		}
 	})
 }
 
-func (n *Node) campaign() {
-	if !n.confChangePending() && n.role() == Voter {
-		_ = n.raw.Campaign() // fails only where it would at an election timeout
+func (c *core) campaign() {
+	if !c.confChangePending() && c.role() == Voter {
+		_ = c.raw.Campaign() // fails only where it would at an election timeout
 	}
 }
 
 // SkipWait shortens the first election timeout, since a starting member has already been without a leader while it was down.
 func (n *Node) SkipWait() {
-	n.inbox.addCall(func(raw *raft.RawNode) {
+	n.inbox.addCall(func(c *core) {
 		// Leave two ticks for an existing leader's heartbeat. Raft's randomised timeout still staggers the members.
-		for left := n.cfg.ElectionTicks - 2; left > 0; left-- {
-			if s := raw.BasicStatus(); s.Lead != raft.None || s.RaftState != raft.StateFollower {
+		for left := c.cfg.ElectionTicks - 2; left > 0; left-- {
+			if s := c.raw.BasicStatus(); s.Lead != raft.None || s.RaftState != raft.StateFollower {
 				return
 			}
-			n.tick()
+			c.tick()
 		}
 	})
 }
 
 // tick advances raft's clock. At startup it pauses the clock just before the first election timeout until the membership changes
 // in the log are applied, which can take longer on a slow disk. The guard may pause it at any later time.
-func (n *Node) tick() {
-	if n.ticks++; n.ticks >= n.cfg.ElectionTicks {
-		if n.pausesClock() || n.starting && n.leader.Load() == raft.None && n.confChangePending() {
+func (c *core) tick() {
+	if c.ticks++; c.ticks >= c.cfg.ElectionTicks {
+		if c.pausesClock() || c.starting && c.leader.Load() == raft.None && c.confChangePending() {
 			return
 		}
-		n.starting = false
+		c.starting = false
 	}
-	n.raw.Tick()
+	c.raw.Tick()
 }

@@ -21,15 +21,15 @@ func proposesConfChange(m *raftpb.Message) bool {
 }
 
 // mustWait reports whether raft would still refuse a change.
-func (n *Node) mustWait(p Proposal) bool {
-	return p.isConfChange() && n.refusedAt != nil && *n.refusedAt == n.raw.BasicStatus().Applied
+func (c *core) mustWait(p Proposal) bool {
+	return p.isConfChange() && c.refusedAt != nil && *c.refusedAt == c.raw.BasicStatus().Applied
 }
 
 // refused reports whether raft replaced a membership change with an empty entry. If so, it records the applied index.
-func (n *Node) refused(p Proposal, entry *raftpb.Entry) bool {
+func (c *core) refused(p Proposal, entry *raftpb.Entry) bool {
 	if !p.isConfChange() || entry.GetType() != raftpb.EntryNormal {
 		return false
 	}
-	n.refusedAt = new(n.raw.BasicStatus().Applied)
+	c.refusedAt = new(c.raw.BasicStatus().Applied)
 	return true
 }

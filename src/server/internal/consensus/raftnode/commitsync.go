@@ -15,7 +15,7 @@ import (
 //  2. A leader does not count toward the quorum that commits its own removal (raft thesis, section 4.2.2), since it cannot tell when
 //     its followers have synced the commit. Either they are a quorum of the old voters without it, or one of them takes over.
 
-// commitBarrier implements rule 1. Only the core uses it.
+// commitBarrier implements rule 1.
 type commitBarrier struct {
 	id          uint64 // of this node
 	uncommitted confChangeIndexes
@@ -71,30 +71,30 @@ func (b *commitBarrier) release() []*raftpb.Message {
 }
 
 // abstainFromOwnRemoval implements rule 2. If m is a leader's acknowledgement to itself, it ends m before the leader's removal.
-func (n *Node) abstainFromOwnRemoval(m *raftpb.Message) {
-	if m.GetType() != raftpb.MsgAppResp || m.GetFrom() != n.cfg.ID {
+func (c *core) abstainFromOwnRemoval(m *raftpb.Message) {
+	if m.GetType() != raftpb.MsgAppResp || m.GetFrom() != c.cfg.ID {
 		return
 	}
-	if index, ok := n.ownRemoval(); ok {
+	if index, ok := c.ownRemoval(); ok {
 		m.Index = new(min(m.GetIndex(), index-1))
 	}
 }
 
 // transferIfLeaving transfers leadership while the leader's own removal is uncommitted.
-func (n *Node) transferIfLeaving() {
-	if _, ok := n.ownRemoval(); !ok || n.leader.Load() != n.cfg.ID {
+func (c *core) transferIfLeaving() {
+	if _, ok := c.ownRemoval(); !ok || c.leader.Load() != c.cfg.ID {
 		return
 	}
-	if target := n.successor(n.followers()); target != raft.None {
-		n.raw.TransferLeader(target)
+	if target := c.successor(c.followers()); target != raft.None {
+		c.raw.TransferLeader(target)
 	}
 }
 
 // ownRemoval returns the index of an uncommitted entry that removes this node. The removal of a sole voter does not count: it must be
 // committed for the state machine to reject it.
-func (n *Node) ownRemoval() (index uint64, ok bool) {
-	index = n.barrier.removal
-	return index, slices.Contains(n.barrier.uncommitted, index) && n.followers().count > 0
+func (c *core) ownRemoval() (index uint64, ok bool) {
+	index = c.barrier.removal
+	return index, slices.Contains(c.barrier.uncommitted, index) && c.followers().count > 0
 }
 
 // removes reports whether e removes a member.

@@ -39,7 +39,7 @@ func TestOnlyALeaderCountsLateTicks(t *testing.T) {
 			s := start(t)
 			for _, busy := range []time.Duration{2*tick - 1, 2 * tick} {
 				s.sleep(tick)
-				s.inCore(func() { time.Sleep(busy) })
+				s.inCore(func(*core) { time.Sleep(busy) })
 				s.sleep(2*tick - busy)
 			}
 			s.sleep(2 * tick)

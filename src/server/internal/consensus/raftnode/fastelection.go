@@ -25,45 +25,45 @@ func (e *fastElection) isFor(term uint64) bool { return e.oldLeader != raft.None
 
 // ReportGone reports that member id refuses connections, so its process has exited.
 func (n *Node) ReportGone(id uint64) {
-	n.inbox.addCall(func(*raft.RawNode) { n.electWithout(id) })
+	n.inbox.addCall(func(c *core) { c.electWithout(id) })
 }
 
 // electWithout begins a fast election if this node follows the given leader.
-func (n *Node) electWithout(leader uint64) {
-	s := n.raw.BasicStatus()
+func (c *core) electWithout(leader uint64) {
+	s := c.raw.BasicStatus()
 	// Without pre-vote, a mistaken member would depose a healthy leader.
-	if !n.cfg.PreVote || s.RaftState != raft.StateFollower || s.Lead != leader || leader == raft.None {
+	if !c.cfg.PreVote || s.RaftState != raft.StateFollower || s.Lead != leader || leader == raft.None {
 		return
 	}
-	if err := n.raw.ForgetLeader(); err != nil {
-		n.cfg.Logger.Debug("failed to make raft forget the leader", zap.Error(err))
+	if err := c.raw.ForgetLeader(); err != nil {
+		c.cfg.Logger.Debug("failed to make raft forget the leader", zap.Error(err))
 		return
 	}
-	n.fastElection = fastElection{oldLeader: leader, term: s.HardState.GetTerm(), tie: tieBreak{releaseTick: n.cfg.ElectionTicks}}
+	c.fastElection = fastElection{oldLeader: leader, term: s.HardState.GetTerm(), tie: tieBreak{releaseTick: c.cfg.ElectionTicks}}
 }
 
 // campaignInTurn runs at every tick. In a fast election the voters take turns in ID order, one tick each, to avoid split votes.
 // The turns repeat until one wins, since the first voter's log may be behind or the others may notice the failure later. After
 // one election timeout, raft's normal election takes over.
-func (n *Node) campaignInTurn() {
-	if n.fastElection.oldLeader == raft.None {
+func (c *core) campaignInTurn() {
+	if c.fastElection.oldLeader == raft.None {
 		return
 	}
-	s := n.raw.Status()
+	s := c.raw.Status()
 	// A higher term means that somebody has won the pre-vote. Do not disturb that candidate: its voters may be waiting for an fsync.
-	if s.Lead != raft.None || s.HardState.GetTerm() > n.fastElection.term || n.fastElection.ticks >= n.cfg.ElectionTicks {
-		n.fastElection.oldLeader = raft.None
+	if s.Lead != raft.None || s.HardState.GetTerm() > c.fastElection.term || c.fastElection.ticks >= c.cfg.ElectionTicks {
+		c.fastElection.oldLeader = raft.None
 		return
 	}
 	order := slices.Sorted(maps.Keys(s.Config.Voters.IDs()))
-	order = slices.DeleteFunc(order, func(id uint64) bool { return id == n.fastElection.oldLeader })
+	order = slices.DeleteFunc(order, func(id uint64) bool { return id == c.fastElection.oldLeader })
 	if len(order) == 0 {
 		return
 	}
-	turn := order[n.fastElection.ticks%len(order)]
-	n.fastElection.ticks++
-	n.releasePreVotes()
-	if turn == n.cfg.ID {
-		n.campaign()
+	turn := order[c.fastElection.ticks%len(order)]
+	c.fastElection.ticks++
+	c.releasePreVotes()
+	if turn == c.cfg.ID {
+		c.campaign()
 	}
 }

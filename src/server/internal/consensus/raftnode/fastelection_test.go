@@ -100,7 +100,7 @@ func TestFastElectionEndsWithoutAQuorum(t *testing.T) {
 		g.cutOff(gone)
 		left.ReportGone(gone)
 		time.Sleep(time.Second)
-		open := call(left, func(*raft.RawNode) bool { return left.fastElection.oldLeader != 0 })
+		open := call(left, func(c *core) bool { return c.fastElection.oldLeader != 0 })
 		if open || left.Leader() != 0 || left.Term() != term {
 			t.Errorf("open %v, leader %d, term %d after %d", open, left.Leader(), left.Term(), term)
 		}
@@ -113,7 +113,7 @@ func TestVotersCampaignInTurnForOneElectionTimeout(t *testing.T) {
 		s.ReportGone(2)
 		var turns []int
 		for turn := range 2 * s.cfg.ElectionTicks {
-			s.inCore(s.campaignInTurn) // without raft's clock, whose timeout is random
+			s.inCore((*core).campaignInTurn) // without raft's clock, whose timeout is random
 			if len(s.sentTo(3)) > 0 {
 				turns = append(turns, turn)
 			}

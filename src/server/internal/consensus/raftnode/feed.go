@@ -59,26 +59,26 @@ func (f *feed) received(index uint64) {
 
 // noteReceipt keeps a follower's response for updateFeeds, if it concerns a feed. Raft's progress includes appends that are not
 // dispatched yet, so a feed cannot start before those.
-func (n *Node) noteReceipt(m *raftpb.Message) {
+func (c *core) noteReceipt(m *raftpb.Message) {
 	if t := m.GetType(); t != raftpb.MsgHeartbeatResp && t != raftpb.MsgAppResp {
 		return
 	}
-	if m.GetCommit() > 0 || n.feeds[m.GetFrom()] != nil {
-		n.receipts = append(n.receipts, m)
+	if m.GetCommit() > 0 || c.feeds[m.GetFrom()] != nil {
+		c.receipts = append(c.receipts, m)
 	}
 }
 
 // feedReplaces reports whether a message of raft must be dropped, because a feed has sent its entries or will do so.
-func (n *Node) feedReplaces(m *raftpb.Message) bool {
-	f := n.feeds[m.GetTo()]
+func (c *core) feedReplaces(m *raftpb.Message) bool {
+	f := c.feeds[m.GetTo()]
 	switch t := m.GetType(); {
-	case t == raftpb.MsgSnap && (f != nil || n.feedCanStart(m.GetTo())):
-		n.raw.ReportSnapshot(m.GetTo(), raft.SnapshotFailure)
+	case t == raftpb.MsgSnap && (f != nil || c.feedCanStart(m.GetTo())):
+		c.raw.ReportSnapshot(m.GetTo(), raft.SnapshotFailure)
 	case t != raftpb.MsgApp || f == nil:
 		return false
 	case m.GetIndex() == f.sent && !f.window.Full():
 		if f.record(m); !f.wanted {
-			delete(n.feeds, m.GetTo())
+			delete(c.feeds, m.GetTo())
 		}
 		return false
 	}
@@ -89,33 +89,33 @@ func (n *Node) feedReplaces(m *raftpb.Message) bool {
 }
 
 // feedCanStart reports whether a noted receipt of a follower lies within the log in memory.
-func (n *Node) feedCanStart(to uint64) bool {
-	first, _ := n.cfg.Log.FirstIndex() // in memory: it cannot fail
-	return slices.ContainsFunc(n.receipts, func(m *raftpb.Message) bool { return m.GetFrom() == to && m.GetCommit() >= first })
+func (c *core) feedCanStart(to uint64) bool {
+	first, _ := c.cfg.Log.FirstIndex() // in memory: it cannot fail
+	return slices.ContainsFunc(c.receipts, func(m *raftpb.Message) bool { return m.GetFrom() == to && m.GetCommit() >= first })
 }
 
 // updateFeeds acts on the noted responses, and returns the appends that the feeds add to raft's. Every Ready must be dispatched.
-func (n *Node) updateFeeds() (appends []*raftpb.Message) {
-	for _, m := range n.receipts {
-		if n.leader.Load() == n.cfg.ID && m.GetTerm() == n.term.Load() {
-			n.takeReceipt(m)
+func (c *core) updateFeeds() (appends []*raftpb.Message) {
+	for _, m := range c.receipts {
+		if c.leader.Load() == c.cfg.ID && m.GetTerm() == c.term.Load() {
+			c.takeReceipt(m)
 		}
 	}
-	clear(n.receipts)
-	n.receipts = n.receipts[:0]
-	for to, f := range n.feeds {
+	clear(c.receipts)
+	c.receipts = c.receipts[:0]
+	for to, f := range c.feeds {
 		var err error
-		if appends, err = n.appendsOf(to, f, appends); err != nil {
-			delete(n.feeds, to) // the follower is behind the log in memory, and raft asks for a snapshot
+		if appends, err = c.appendsOf(to, f, appends); err != nil {
+			delete(c.feeds, to) // the follower is behind the log in memory, and raft asks for a snapshot
 		}
 	}
 	return appends
 }
 
-func (n *Node) takeReceipt(m *raftpb.Message) {
-	switch f, isReceipt := n.feeds[m.GetFrom()], m.GetCommit() > 0; {
+func (c *core) takeReceipt(m *raftpb.Message) {
+	switch f, isReceipt := c.feeds[m.GetFrom()], m.GetCommit() > 0; {
 	case isReceipt && (f == nil || m.GetReject()):
-		n.startFeed(m)
+		c.startFeed(m)
 	case f == nil:
 	case isReceipt:
 		f.received(m.GetCommit())
@@ -123,54 +123,54 @@ func (n *Node) takeReceipt(m *raftpb.Message) {
 	case isAck(m):
 		f.received(m.GetIndex())
 	case m.GetReject():
-		delete(n.feeds, m.GetFrom()) // it has waited for the follower's disk, so raft can find the gap
+		delete(c.feeds, m.GetFrom()) // it has waited for the follower's disk, so raft can find the gap
 	default:
 		f.wanted = false
 	}
 }
 
 // startFeed starts a feed, or takes it back, to where a receipt shows the follower to be.
-func (n *Node) startFeed(receipt *raftpb.Message) {
-	p, known := n.raw.Status().Progress[receipt.GetFrom()]
+func (c *core) startFeed(receipt *raftpb.Message) {
+	p, known := c.raw.Status().Progress[receipt.GetFrom()]
 	// Acknowledged entries are never sent again. That would hide from a follower that it has lost them.
 	start := max(receipt.GetCommit(), p.Match)
-	old := n.feeds[receipt.GetFrom()]
-	if !known || old != nil && old.wentBack && old.start == start && n.ticks-old.startTick < restartTicks {
+	old := c.feeds[receipt.GetFrom()]
+	if !known || old != nil && old.wentBack && old.start == start && c.ticks-old.startTick < restartTicks {
 		return
 	}
 	rareFeedRestart.ReachIf(old != nil)
 	f := &feed{
-		sent: start, commit: receipt.GetCommit(), start: start, startTick: n.ticks, wentBack: receipt.GetReject(), wanted: true,
-		window: tracker.NewInflights(maxFeedMessages, uint64(n.cfg.Limits.InflightBytes)),
+		sent: start, commit: receipt.GetCommit(), start: start, startTick: c.ticks, wentBack: receipt.GetReject(), wanted: true,
+		window: tracker.NewInflights(maxFeedMessages, uint64(c.cfg.Limits.InflightBytes)),
 	}
 	if p.State == tracker.StateReplicate && !receipt.GetReject() && p.Next-1 > start {
-		inFlight, _ := n.cfg.Log.Entries(start+1, p.Next, math.MaxUint64) // those that are compacted do not count
+		inFlight, _ := c.cfg.Log.Entries(start+1, p.Next, math.MaxUint64) // those that are compacted do not count
 		f.record(&raftpb.Message{Entries: inFlight, Commit: receipt.Commit})
 		f.sent = p.Next - 1
 	}
-	n.feeds[receipt.GetFrom()] = f
+	c.feeds[receipt.GetFrom()] = f
 }
 
 // appendsOf adds what a feed has to send to appends. It returns an error if the log in memory lacks the feed's position.
-func (n *Node) appendsOf(to uint64, f *feed, appends []*raftpb.Message) ([]*raftpb.Message, error) {
-	last, _ := n.cfg.Log.LastIndex() // in memory: it cannot fail
-	commit := n.commit.Load()
+func (c *core) appendsOf(to uint64, f *feed, appends []*raftpb.Message) ([]*raftpb.Message, error) {
+	last, _ := c.cfg.Log.LastIndex() // in memory: it cannot fail
+	commit := c.commit.Load()
 	for {
 		more := f.sent < last && !f.window.Full()
 		if !more && !f.owed && f.commit >= min(commit, f.sent) {
 			return appends, nil
 		}
-		term, err := n.cfg.Log.Term(f.sent)
+		term, err := c.cfg.Log.Term(f.sent)
 		var entries []*raftpb.Entry
 		if err == nil && more {
-			entries, err = n.cfg.Log.Entries(f.sent+1, last+1, maxMessageBytes)
+			entries, err = c.cfg.Log.Entries(f.sent+1, last+1, maxMessageBytes)
 		}
 		if err != nil {
 			return appends, err
 		}
 		rareFed.ReachIf(more)
 		m := &raftpb.Message{
-			Type: raftpb.MsgApp.Enum(), From: new(n.cfg.ID), To: new(to), Term: new(n.term.Load()),
+			Type: raftpb.MsgApp.Enum(), From: new(c.cfg.ID), To: new(to), Term: new(c.term.Load()),
 			Index: new(f.sent), LogTerm: new(term), Entries: entries, Commit: new(commit),
 		}
 		f.record(m)

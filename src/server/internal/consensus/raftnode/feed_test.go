@@ -5,7 +5,6 @@ import (
 	"testing/synctest"
 
 	. "github.com/onsi/gomega"
-	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
@@ -43,7 +42,7 @@ func (s *scripted) rejection(index uint64) {
 }
 
 func (s *scripted) feedCount() int {
-	return call(s.Node, func(*raft.RawNode) int { return len(s.feeds) })
+	return call(s.Node, func(c *core) int { return len(c.feeds) })
 }
 
 func (s *scripted) compact(index uint64) {

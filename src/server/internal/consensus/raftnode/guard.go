@@ -28,32 +28,32 @@ const (
 	Fenced
 )
 
-func (n *Node) role() Role {
-	if n.cfg.Guard == nil {
+func (c *core) role() Role {
+	if c.cfg.Guard == nil {
 		return Voter
 	}
-	return n.cfg.Guard.Role()
+	return c.cfg.Guard.Role()
 }
 
 // allows reports whether a message from the inbox may be stepped.
-func (n *Node) allows(m *raftpb.Message) bool {
+func (c *core) allows(m *raftpb.Message) bool {
 	switch from := m.GetFrom(); {
-	case n.cfg.Guard == nil:
-		return !n.logIsLost(m)
-	case from == n.cfg.ID, raft.IsLocalMsgTarget(from):
+	case c.cfg.Guard == nil:
+		return !c.logIsLost(m)
+	case from == c.cfg.ID, raft.IsLocalMsgTarget(from):
 		return true
 	}
-	return n.cfg.Guard.Allows(m)
+	return c.cfg.Guard.Allows(m)
 }
 
 // pausesClock reports whether the election timer must stand still. A fenced leader's runs on, so that it steps down.
-func (n *Node) pausesClock() bool {
-	role := n.role()
-	if role == Voter || n.raw.BasicStatus().RaftState == raft.StateLeader {
+func (c *core) pausesClock() bool {
+	role := c.role()
+	if role == Voter || c.raw.BasicStatus().RaftState == raft.StateLeader {
 		return false
 	}
-	if role == Fenced && n.leader.Load() != raft.None {
-		_ = n.raw.ForgetLeader() // it cannot fail for a follower
+	if role == Fenced && c.leader.Load() != raft.None {
+		_ = c.raw.ForgetLeader() // it cannot fail for a follower
 	}
 	return true
 }

@@ -20,19 +20,19 @@ var ErrLogLost = errors.New("this member's raft log lacks entries that it has ac
 // logIsLost reports whether the leader relies on entries that are missing from the log, and calls Fatal if so. A heartbeat's
 // commit index never exceeds what its receiver has acknowledged in the same term, so those entries were once in the log
 // (etcd#21178, etcd#10817: raft itself would panic).
-func (n *Node) logIsLost(m *raftpb.Message) bool {
-	if n.logLost {
+func (c *core) logIsLost(m *raftpb.Message) bool {
+	if c.logLost {
 		return true
 	}
 	if m.GetType() != raftpb.MsgHeartbeat {
 		return false
 	}
-	last, err := n.cfg.Storage.LastIndex()
-	if err != nil || m.GetCommit() <= last || m.GetTerm() < n.raw.BasicStatus().HardState.GetTerm() {
+	last, err := c.cfg.Storage.LastIndex()
+	if err != nil || m.GetCommit() <= last || m.GetTerm() < c.raw.BasicStatus().HardState.GetTerm() {
 		return false
 	}
-	n.logLost = true
-	n.cfg.Fatal(fmt.Errorf("raftnode: this member acknowledged raft index %d to the leader, but its raft log ends at index %d: %w",
+	c.logLost = true
+	c.cfg.Fatal(fmt.Errorf("raftnode: this member acknowledged raft index %d to the leader, but its raft log ends at index %d: %w",
 		m.GetCommit(), last, ErrLogLost))
 	return true
 }
@@ -44,19 +44,19 @@ const (
 	slowWarningInterval = 10 * time.Second
 )
 
-// logSlowWrite counts and logs a WAL write that was slow. Only the appender calls it.
-func (n *Node) logSlowWrite(took time.Duration) {
-	expected := min(2*n.cfg.TickInterval, slowWrite)
+// logSlowWrite counts and logs a WAL write that was slow.
+func (a *appender) logSlowWrite(took time.Duration) {
+	expected := min(2*a.cfg.TickInterval, slowWrite)
 	if took < expected {
 		return
 	}
-	n.meter.SlowWrites.Inc()
-	if n.leader.Load() == n.cfg.ID {
-		n.meter.LateTicks.Inc()
+	a.meter.SlowWrites.Inc()
+	if a.leader.Load() == a.cfg.ID {
+		a.meter.LateTicks.Inc()
 	}
-	if took >= slowWrite || time.Since(n.warnedSlow) >= slowWarningInterval {
-		n.warnedSlow = time.Now()
-		n.cfg.Logger.Warn("slow fdatasync", zap.Duration("took", took), zap.Duration("expected-duration", expected))
+	if took >= slowWrite || time.Since(a.warnedSlow) >= slowWarningInterval {
+		a.warnedSlow = time.Now()
+		a.cfg.Logger.Warn("slow fdatasync", zap.Duration("took", took), zap.Duration("expected-duration", expected))
 	}
 }
 
@@ -70,31 +70,32 @@ func (n *Node) SetUnfit(unfit bool) { n.unfit.Store(unfit) }
 // transferIfUnfit transfers leadership if this member is unfit, is outpaced or blocks its followers. Heartbeats need no disk,
 // so followers would see a healthy leader while it cannot commit a membership change or send a snapshot, and until it has used up
 // Limits.UnsyncedBytes (etcd#13527).
-func (n *Node) transferIfUnfit(now time.Time) {
-	if n.leader.Load() != n.cfg.ID {
+func (c *core) transferIfUnfit(now time.Time) {
+	if c.leader.Load() != c.cfg.ID {
 		return
 	}
-	f := n.followers()
-	n.pace.follower.stored(f.match)
-	n.pace.follower.wait(now)
-	n.pace.quorum.wait(now)
-	stalled := n.blocksFollowers(now, f) || n.holdsBack(now) // blocksFollowers must see every tick
+	f := c.followers()
+	c.pace.follower.stored(f.match)
+	c.pace.follower.wait(now)
+	c.pace.quorum.wait(now)
+	c.quorumDelay.Store(int64(c.pace.quorum.delay))
+	stalled := c.blocksFollowers(now, f) || c.holdsBack(now) // blocksFollowers must see every tick
 	// An unfit leader first commits a membership change: a successor that it removes would hand the leadership back.
-	if !stalled && (!n.unfit.Load() || len(n.barrier.uncommitted) > 0) {
+	if !stalled && (!c.unfit.Load() || len(c.barrier.uncommitted) > 0) {
 		return
 	}
-	target := n.successor(f)
+	target := c.successor(f)
 	if target == raft.None {
 		return
 	}
-	n.cfg.Logger.Warn("transferring leadership because this member's disk is stalled or its data is inconsistent",
-		zap.Duration("disk-stalled-for", n.StalledFor(now)), zap.String("to", fmt.Sprintf("%x", target)))
-	n.raw.TransferLeader(target)
+	c.cfg.Logger.Warn("transferring leadership because this member's disk is stalled or its data is inconsistent",
+		zap.Duration("disk-stalled-for", c.StalledFor(now)), zap.String("to", fmt.Sprintf("%x", target)))
+	c.raw.TransferLeader(target)
 }
 
 // successor returns the follower to transfer leadership to, or raft.None if there is none or a transfer is in progress.
-func (n *Node) successor(f followers) uint64 {
-	if len(f.furthest) == 0 || n.raw.BasicStatus().LeadTransferee != raft.None {
+func (c *core) successor(f followers) uint64 {
+	if len(f.furthest) == 0 || c.raw.BasicStatus().LeadTransferee != raft.None {
 		return raft.None
 	}
 	return f.furthest[rand.N(len(f.furthest))] // an unfit follower ignores the transfer, so a retry must be able to pick another
@@ -108,9 +109,9 @@ type followers struct {
 	furthest    []uint64 // the IDs of the active ones at match
 }
 
-func (n *Node) followers() (f followers) {
-	n.raw.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if id == n.cfg.ID || p.IsLearner {
+func (c *core) followers() (f followers) {
+	c.raw.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		if id == c.cfg.ID || p.IsLearner {
 			return
 		}
 		if f.count++; !p.RecentActive || p.Match == 0 {

@@ -95,12 +95,13 @@ func TestSnapshotBehindEntriesInOneWrite(t *testing.T) {
 	snapshot := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
 		Index: new(uint64(15)), Term: new(uint64(5)), ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}},
 	}}
+	c, a := &core{Node: n}, &appender{Node: n}
 	for _, m := range []*raftpb.Message{{Entries: entries(20, 25)}, {Snapshot: snapshot}} {
-		w.Expect(n.store(m)).To(Succeed())
-		n.queueAppend(m)
+		w.Expect(c.store(m)).To(Succeed())
+		c.queueAppend(m)
 	}
 	work, _ := n.appends.take(nil, minStepBytes)
-	w.Expect(n.persist(work)).To(Succeed())
+	w.Expect(a.persist(work)).To(Succeed())
 	w.Expect(n.Synced()).To(BeNumerically("<", 15))
 	n.appends.written()
 	w.Expect(n.Synced()).To(Equal(uint64(15)))
@@ -164,7 +165,7 @@ func TestOnlyACurrentLeaderShowsThatTheLogIsLost(t *testing.T) {
 func TestFollowersSumUpTheActiveVoters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newLeader(t)
-		summary := func() followers { return call(s.Node, func(*raft.RawNode) followers { return s.followers() }) }
+		summary := func() followers { return call(s.Node, func(c *core) followers { return c.followers() }) }
 		s.submit(Proposal{})
 		s.w.Expect(summary()).To(Equal(followers{count: 2}))
 		s.acknowledge(2, 12)

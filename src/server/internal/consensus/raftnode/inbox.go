@@ -3,7 +3,6 @@ package raftnode
 import (
 	"sync"
 
-	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 )
 
@@ -12,7 +11,7 @@ type batch struct {
 	messages  []*raftpb.Message
 	proposals []Proposal
 	reads     [][]byte
-	calls     []func(*raft.RawNode)
+	calls     []func(*core)
 }
 
 // inbox collects work for the core. Two batches swap places, so a busy node allocates neither channels nor slices.
@@ -95,7 +94,7 @@ func (in *inbox) addRead(token []byte) {
 	in.add(func(b *batch) { b.reads = append(b.reads, token) })
 }
 
-func (in *inbox) addCall(f func(*raft.RawNode)) {
+func (in *inbox) addCall(f func(*core)) {
 	in.add(func(b *batch) { b.calls = append(b.calls, f) })
 }
 

@@ -5,7 +5,6 @@ import (
 	"testing/synctest"
 
 	. "github.com/onsi/gomega"
-	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 )
 
@@ -24,7 +23,7 @@ func TestReusedBuffersKeepNothingAlive(t *testing.T) {
 	w, in := NewWithT(t), new(inbox)
 	in.addMessages(&raftpb.Message{})
 	in.addRead([]byte("x"))
-	in.addCall(func(*raft.RawNode) {})
+	in.addCall(func(*core) {})
 	w.Expect(in.addProposal(Proposal{Data: []byte("x")})).To(BeTrue())
 	b := in.take()
 	in.release(b)
@@ -53,7 +52,7 @@ func TestCoreKeepsNoMessageThatItHasHandled(t *testing.T) {
 		s.receipt(11)
 		s.ReadIndex([]byte("token"))
 		synctest.Wait()
-		for _, buffer := range call(s.Node, func(*raft.RawNode) [][]*raftpb.Message { return [][]*raftpb.Message{s.receipts, s.reads} }) {
+		for _, buffer := range call(s.Node, func(c *core) [][]*raftpb.Message { return [][]*raftpb.Message{c.receipts, c.reads} }) {
 			s.w.Expect(buffer).To(BeEmpty())
 			s.w.Expect(buffer[:cap(buffer)]).To(HaveEach(BeNil()))
 		}

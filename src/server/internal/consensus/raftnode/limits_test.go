@@ -64,14 +64,18 @@ func TestFollowerBoundsWhatItHasNotApplied(t *testing.T) {
 // A new leader can commit the entries of an earlier term only with one more entry.
 func TestUncommittedBacklogDoesNotBlockAppends(t *testing.T) {
 	n := new(Node)
-	n.backlog.append([]*raftpb.Entry{{Index: new(uint64(1)), Data: make([]byte, 100)}})
+	var unapplied unappliedAppends
+	appendFirst := func(bytes int) {
+		n.backlog.loggedBytes.Add(unapplied.append([]*raftpb.Entry{{Index: new(uint64(1)), Data: make([]byte, bytes)}}))
+	}
+	appendFirst(100)
 	if n.congested(10) {
 		t.Error("congested by an entry that is not committed")
 	}
 	if n.commit.Store(1); !n.congested(10) {
 		t.Error("not congested by a committed entry")
 	}
-	if n.backlog.append([]*raftpb.Entry{{Index: new(uint64(1)), Data: make([]byte, 5)}}); n.BacklogBytes() != 5 {
+	if appendFirst(5); n.BacklogBytes() != 5 {
 		t.Errorf("%d bytes after the entry was overwritten", n.BacklogBytes())
 	}
 }

@@ -39,7 +39,7 @@ func (n *Node) Queues() (q Queues) {
 // done before the core responds.
 func (n *Node) Lags(ctx context.Context) map[uint64]uint64 {
 	answer := make(chan map[uint64]uint64, 1)
-	n.inbox.addCall(func(raw *raft.RawNode) { answer <- lags(raw.Status()) })
+	n.inbox.addCall(func(c *core) { answer <- lags(c.raw.Status()) })
 	select {
 	case of := <-answer:
 		return of

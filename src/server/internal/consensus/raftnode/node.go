@@ -20,11 +20,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -54,108 +52,40 @@ var ErrTooManyProposals = errors.New("raftnode: too many pending proposals")
 // ErrStopped means that the node is stopping; whether a proposal was taken is unknown.
 var ErrStopped = errors.New("raftnode: stopped")
 
-// WAL is the part of the write-ahead log that the appender needs.
-type WAL interface {
-	// Append writes without an fsync.
-	Append(state *raftpb.HardState, entries []*raftpb.Entry) error
-	// Sync makes everything appended durable.
-	Sync() error
-}
-
-// Machine is the state machine. Its methods are called by one goroutine, in log order. It must call AwaitSynced before it makes the
-// result of an entry durable.
-type Machine interface {
-	// Apply applies committed entries.
-	Apply(entries []*raftpb.Entry)
-	// Install replaces the whole state by a snapshot whose data has already been received and recorded.
-	Install(snapshot *raftpb.Snapshot)
-}
-
-// Config is everything a node needs. All fields are required unless they say otherwise.
-type Config struct {
-	ID uint64
-	// TickInterval is the heartbeat interval; ElectionTicks of them without a leader start an election.
-	TickInterval  time.Duration
-	ElectionTicks int
-	PreVote       bool
-	// Storage holds the log in memory. It must contain what the WAL and the last snapshot held at the start.
-	Storage *raft.MemoryStorage
-	// Log, if not nil, is what raft reads instead of Storage. It must have the same entries, and may have older ones.
-	Log raft.Storage
-	// Limits is optional.
-	Limits Limits
-	// Applied is the index of the snapshot the node starts from; entries after it are handed to Machine again.
-	Applied uint64
-	// Bootstrap lists the first members of a new cluster; empty for a member that has a log already.
-	Bootstrap []raft.Peer
-
-	WAL     WAL
-	Machine Machine
-	// Guard may be nil. Fatal is then called with ErrLogLost if the leader relies on entries that are missing from the log.
-	Guard Guard
-	// SaveSnapshot makes a received snapshot's metadata durable before the node relies on it.
-	SaveSnapshot func(*raftpb.Snapshot) error
-	// Send hands messages to the network and returns at once.
-	Send func([]*raftpb.Message)
-	// SendSnapshot sends the state machine to the target of a MsgSnap and reports the result through ReportSnapshot.
-	SendSnapshot func(*raftpb.Message)
-	// LeaderChanged is called from the core when the known leader or the term changes; it must not block.
-	LeaderChanged func(leader, term uint64)
-	// ReadReady is called from the core with the answer to ReadIndex; it must not block.
-	ReadReady func(raft.ReadState)
-	// Fatal is called once when the disk fails. The process must exit without acknowledging anything else.
-	Fatal  func(error)
-	Logger *zap.Logger
-}
-
-// Node is a running member of the raft group.
+// Node is a running member of the raft group. It holds only what is safe for concurrent use. The private state of each goroutine is
+// in its own struct (core, appender, applier), which Node cannot reach: other goroutines send the core a function through the inbox.
 type Node struct {
 	cfg   Config
-	raw   *raft.RawNode
-	inbox inbox
-	// held lists the proposals that raft could not accept because there is no leader or leadership is being transferred. blocked
-	// means that it is too early to retry them. refusedAt is the applied index at which raft refused a membership change, or nil.
-	// Only the core accesses these fields.
-	held               []Proposal
-	blocked            bool
-	awaitingTermCommit bool // core only: see updateQuorum
-	refusedAt          *uint64
-	appends            appendQueue
-	applies            queue[applyWork]
-	backlog            backlog
-	pace               pace
-	meter              Meter
-	stopOnce           sync.Once
-	stop               chan struct{}
-	done               sync.WaitGroup
+	meter Meter
 
+	start    func()
+	stopOnce sync.Once
+	stop     chan struct{}
+	done     sync.WaitGroup
+
+	// The queues of the core, the appender and the applier.
+	inbox   inbox
+	appends appendQueue
+	applies queue[applyWork]
+	backlog backlog
+
+	// Published by the core.
 	leader, term, commit atomic.Uint64
-	applied              atomic.Uint64     // see Applied
-	storedCommit         atomic.Uint64     // see StoredCommit
-	lastWriteBytes       atomic.Int64      // at most a step; see AwaitPace
-	soleVoter            atomic.Bool       // see CommitAlone
-	lastState            *raftpb.HardState // appender only
-	writing              meter.StallWatch  // times each batch of the appender, up to the end of its fsync
-	warnedSlow           time.Time         // appender only: the last warning of logSlowWrite
-	awaitingDisk         meter.StallWatch  // times the applier's waits for the WAL
-	unfit                atomic.Bool       // this member should not lead
-	logLost              bool              // core only: acknowledged entries are missing from the log
+	applied              atomic.Uint64 // the last index that raft knows to be applied; applied <= commit
+	soleVoter            atomic.Bool   // this node leads, is the only voter, and has committed in its term
+	quorumDelay          atomic.Int64  // how long the last timed entry took to commit, as a time.Duration
 
-	// Only the core accesses the fields below.
-	windows      windows
-	fastElection fastElection
-	silentTicks  int               // since the leader's last message
-	reads        []*raftpb.Message // see stepReads
-	partners     []uint64          // the voters that each form a quorum with this node, if it leads
-	lastAck      acknowledgement
-	feeds        map[uint64]*feed  // by follower; empty unless this node leads
-	receipts     []*raftpb.Message // the responses that updateFeeds has yet to see
-	ownVote      ownVote
-	confChanges  confChangeIndexes
-	heldSnapshot *raftpb.Message // see holdSnapshot
-	barrier      commitBarrier
-	starting     bool // the first election timeout has not passed yet
-	ticks        int  // since the start
+	// Published by the appender.
+	storedCommit   atomic.Uint64              // the last commit index in the WAL
+	lastWriteBytes atomic.Int64               // the size of the last write of entries, up to one step
+	writing        meter.StallWatch           // times each batch, up to the end of its fsync
+	slowDisk       atomic.Pointer[slowWrites] // nil once the writes of entries are quick again
+
+	// Published by the applier.
+	awaitingDisk meter.StallWatch // times its waits for the WAL
+
+	// Set by the caller.
+	unfit atomic.Bool // this member should not lead
 }
 
 // New returns a node that is idle until Run, so that the caller can store it before any callback runs. It returns an error if the
@@ -194,31 +124,32 @@ func New(cfg Config) (*Node, error) {
 			return nil, fmt.Errorf("raftnode: bootstrap: %w", err)
 		}
 	}
-	n := &Node{cfg: cfg, raw: raw, stop: make(chan struct{}), starting: true, barrier: commitBarrier{id: cfg.ID}}
-	if err := n.trackInitialLog(); err != nil {
-		return nil, fmt.Errorf("raftnode: read the raft log: %w", err)
-	}
+	n := &Node{cfg: cfg, stop: make(chan struct{})}
 	n.applied.Store(cfg.Applied)
 	state, _, _ := cfg.Storage.InitialState() // in memory: it cannot fail
 	n.storedCommit.Store(state.GetCommit())
 	n.inbox.wake = make(chan struct{}, 1)
 	n.inbox.maxForwardedBytes, n.inbox.maxPendingBytes = cfg.Limits.ForwardedBytes, cfg.Limits.PendingBytes
 	n.backlog.progress = make(chan struct{}, 1)
-	n.windows = windows{limitBytes: cfg.Limits.WindowBytes, lifeTicks: cfg.ElectionTicks}
-	n.feeds = map[uint64]*feed{}
 	last, _ := cfg.Storage.LastIndex() // in memory: it cannot fail
 	n.appends.init(last)
 	n.applies.init()
+
+	c, err := newCore(n, raw)
+	if err != nil {
+		return nil, fmt.Errorf("raftnode: read the raft log: %w", err)
+	}
+	n.start = func() {
+		c.publishStatus()
+		n.done.Go(c.run)
+		n.done.Go((&appender{Node: n}).run)
+		n.done.Go((&applier{Node: n}).run)
+	}
 	return n, nil
 }
 
 // Run starts the goroutines of the node.
-func (n *Node) Run() {
-	n.publishStatus()
-	n.done.Go(n.runCore)
-	n.done.Go(n.runAppender)
-	n.done.Go(n.runApplier)
-}
+func (n *Node) Run() { n.start() }
 
 // Stop ends the node and waits for its goroutines. The appender first writes what is queued, so that all applied entries are synced.
 func (n *Node) Stop() {
@@ -250,64 +181,6 @@ func (n *Node) CommitAlone() (index uint64, ok bool) {
 	return n.commit.Load(), true
 }
 
-// Proposal is an entry to be appended to the log.
-type Proposal struct {
-	Data []byte
-	Type raftpb.EntryType
-	// Owner, if not nil, can withdraw the proposal for as long as raft has not taken it.
-	Owner Owner
-	// Urgent proposals go ahead of the others. Half of the capacity for pending proposals is reserved for them.
-	Urgent bool
-	// If Term is not 0, the node proposes the entry only as the leader of that term, and silently drops it otherwise.
-	Term uint64
-	// Frame, if not nil, holds small entries that are proposed together with this one.
-	Frame *Frame
-}
-
-// A Frame is the normal entries that surround a proposal. They are stepped in one message with it, so as a rule nothing comes
-// between them in the log. That is not guaranteed: a leader that has to hold forwarded entries may split them, and after a leader
-// change only a prefix may be committed.
-type Frame struct{ Before, After [][]byte }
-
-// Owner is the caller that waits for a proposal.
-type Owner interface {
-	// Gone reports whether the caller has stopped waiting. Once true, it stays true.
-	Gone() bool
-	// Taken is called by the core when raft accepts the proposal in term. logged is true if this node appended it as the leader,
-	// and false if it forwards it. Taken may be called again after TakeBack or another Propose, and must not block.
-	Taken(term uint64, logged bool)
-}
-
-// Propose queues p and returns. The caller learns the outcome from the applied entries.
-func (n *Node) Propose(p Proposal) error {
-	first, err := n.inbox.addProposal(p)
-	if !first {
-		return err
-	}
-	// The scheduler runs a woken goroutine next, so the core would see the proposals one by one: a WAL write and a message to each
-	// follower for every request. While the disk is busy anyway, let the other runnable requests join the batch first.
-	if n.appends.busy.Load() {
-		runtime.Gosched()
-	}
-	n.inbox.signal()
-	return nil
-}
-
-// TakeBack requeues forwarded proposals that are known never to have left this member. They are retried at the next tick or
-// leader change. Proposals over the pending limits are dropped.
-func (n *Node) TakeBack(proposals []Proposal) {
-	n.inbox.addCall(func(*raft.RawNode) {
-		for _, p := range proposals {
-			if n.inbox.reserve(p) {
-				n.held = append(n.held, p)
-			}
-		}
-		n.windows.reset()
-		// An immediate retry would use the same broken connection.
-		n.blocked = n.leader.Load() != n.cfg.ID
-	})
-}
-
 // Step queues a message from another member. It drops entries that this node is too far behind to hold; the leader sends them again.
 func (n *Node) Step(m *raftpb.Message) {
 	if bytes := appendBytes(m); bytes > 0 {
@@ -333,7 +206,7 @@ func (n *Node) ReadIndex(token []byte) { n.inbox.addRead(token) }
 
 // ReportUnreachable tells raft that messages to id are being lost.
 func (n *Node) ReportUnreachable(id uint64) {
-	n.inbox.addCall(func(raw *raft.RawNode) { raw.ReportUnreachable(id) })
+	n.inbox.addCall(func(c *core) { c.raw.ReportUnreachable(id) })
 }
 
 // ReportSnapshot tells raft whether the snapshot sent to id arrived.
@@ -342,13 +215,13 @@ func (n *Node) ReportSnapshot(id uint64, ok bool) {
 	if ok {
 		status = raft.SnapshotFinish
 	}
-	n.inbox.addCall(func(raw *raft.RawNode) { raw.ReportSnapshot(id, status) })
+	n.inbox.addCall(func(c *core) { c.raw.ReportSnapshot(id, status) })
 }
 
 // Probe returns once the core has handled all earlier work, or when ctx is done.
 func (n *Node) Probe(ctx context.Context) error {
 	answered := make(chan struct{})
-	n.inbox.addCall(func(*raft.RawNode) { close(answered) })
+	n.inbox.addCall(func(*core) { close(answered) })
 	select {
 	case <-answered:
 		return nil
@@ -362,40 +235,40 @@ func (n *Node) Probe(ctx context.Context) error {
 // TransferLeader asks the leader to transfer leadership to target. The caller may need to retry, since target does not campaign
 // while it has a membership change to apply.
 func (n *Node) TransferLeader(target uint64) {
-	n.inbox.addCall(func(raw *raft.RawNode) {
-		if raw.BasicStatus().LeadTransferee == target {
-			raw.TransferLeader(n.cfg.ID) // abort the transfer in progress, which would otherwise last an election timeout
+	n.inbox.addCall(func(c *core) {
+		if c.raw.BasicStatus().LeadTransferee == target {
+			c.raw.TransferLeader(c.cfg.ID) // abort the transfer in progress, which would otherwise last an election timeout
 		}
-		raw.TransferLeader(target)
+		c.raw.TransferLeader(target)
 	})
 }
 
 // ApplyConfChange applies a committed configuration change and returns the new configuration. The state machine calls it while it
 // applies the entry. If the change removes the leader, the leader steps down and the others start a fast election.
 func (n *Node) ApplyConfChange(change raftpb.ConfChangeI) *raftpb.ConfState {
-	return call(n, func(raw *raft.RawNode) *raftpb.ConfState {
-		lead := raw.BasicStatus().Lead
-		_, voted := raw.Status().Config.Voters.IDs()[lead]
-		state := raw.ApplyConfChange(change)
-		members := raw.Status().Progress
-		maps.DeleteFunc(n.feeds, func(id uint64, _ *feed) bool { _, member := members[id]; return !member })
+	return call(n, func(c *core) *raftpb.ConfState {
+		lead := c.raw.BasicStatus().Lead
+		_, voted := c.raw.Status().Config.Voters.IDs()[lead]
+		state := c.raw.ApplyConfChange(change)
+		members := c.raw.Status().Progress
+		maps.DeleteFunc(c.feeds, func(id uint64, _ *feed) bool { _, member := members[id]; return !member })
 		if voted && !slices.Contains(state.GetVoters(), lead) && !slices.Contains(state.GetVotersOutgoing(), lead) {
-			n.electWithout(lead)
+			c.electWithout(lead)
 		}
-		n.updateQuorum()
+		c.updateQuorum()
 		return state
 	})
 }
 
 // Status returns raft's own view, with the progress of followers when this node leads.
 func (n *Node) Status() raft.Status {
-	return call(n, func(raw *raft.RawNode) raft.Status { return raw.Status() })
+	return call(n, func(c *core) raft.Status { return c.raw.Status() })
 }
 
 // call runs f in the core and waits for it; after Stop it returns the zero value.
-func call[T any](n *Node, f func(*raft.RawNode) T) T {
+func call[T any](n *Node, f func(*core) T) T {
 	result := make(chan T, 1)
-	n.inbox.addCall(func(raw *raft.RawNode) { result <- f(raw) })
+	n.inbox.addCall(func(c *core) { result <- f(c) })
 	select {
 	case v := <-result:
 		return v

@@ -9,7 +9,7 @@ import (
 // ownVote makes a candidate count the votes of others only after its own, which arrives when its term is synced. Raft would let it
 // win without that vote. It could then send entries, crash, and win the same term again with other entries.
 //
-// Pre-votes wait too, so that a member whose disk is stalled does not start an election that it cannot finish. Only the core uses it.
+// Pre-votes wait too, so that a member whose disk is stalled does not start an election that it cannot finish.
 type ownVote struct {
 	voteTerm, preVoteTerm uint64            // of the last own votes
 	held                  []*raftpb.Message // at most one of each type from each voter
@@ -23,8 +23,8 @@ func (v *ownVote) noteCampaign(m *raftpb.Message) {
 }
 
 // holdUntilOwnVote holds m if it is a vote that has overtaken this node's own, and reports whether it did.
-func (n *Node) holdUntilOwnVote(m *raftpb.Message) bool {
-	v := &n.ownVote
+func (c *core) holdUntilOwnVote(m *raftpb.Message) bool {
+	v := &c.ownVote
 	var term *uint64
 	switch m.GetType() {
 	case raftpb.MsgVoteResp:
@@ -34,9 +34,9 @@ func (n *Node) holdUntilOwnVote(m *raftpb.Message) bool {
 	default:
 		return false
 	}
-	if m.GetFrom() == n.cfg.ID {
+	if m.GetFrom() == c.cfg.ID {
 		*term = m.GetTerm()
-		n.inbox.addMessages(v.held...)
+		c.inbox.addMessages(v.held...)
 		v.held = nil
 		return false
 	}

@@ -5,14 +5,13 @@ import (
 	"testing/synctest"
 
 	. "github.com/onsi/gomega"
-	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 )
 
 func TestEachRoundOfPreVotesWaitsForTheDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScripted(t)
-		held := func() int { return call(s.Node, func(*raft.RawNode) int { return len(s.ownVote.held) }) }
+		held := func() int { return call(s.Node, func(c *core) int { return len(c.ownVote.held) }) }
 		s.Campaign()
 		s.forget()
 		s.disk.shut()

@@ -1,7 +1,6 @@
 package raftnode
 
 import (
-	"sync/atomic"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -26,17 +25,15 @@ type pace struct {
 	quorum   entryTimer // until an entry is committed
 	follower entryTimer // until the first follower has it; sampled at each tick of a leader
 
-	slow atomic.Pointer[slowWrites] // nil once the writes of entries are quick again
-
-	replicating time.Time // core only: the last tick at which enough followers for a quorum replicated
+	replicating time.Time // the last tick at which enough followers for a quorum replicated
 }
 
 // entryTimer measures how long it takes to store an entry, by timing one entry at a time.
 type entryTimer struct {
-	index    uint64 // core only: the entry that is timed, or 0
+	index    uint64 // the entry that is timed, or 0
 	term     uint64 // of the last entry that was appended with it
 	appended time.Time
-	delay    atomic.Int64 // the last result, as a time.Duration
+	delay    time.Duration // the last result
 }
 
 // append starts timing, or restarts it if the timed entry was replaced or has waited for an election, which says nothing about disks.
@@ -52,38 +49,38 @@ func (t *entryTimer) append(entries []*raftpb.Entry) {
 func (t *entryTimer) stored(index uint64) {
 	if t.index != 0 && index >= t.index {
 		t.index = 0
-		t.delay.Store(int64(time.Since(t.appended)))
+		t.delay = time.Since(t.appended)
 	}
 }
 
 // wait counts an entry that is overdue. Only a leader can tell: a follower with a stalled disk may not hear of commits.
 func (t *entryTimer) wait(now time.Time) {
 	if t.index != 0 {
-		t.delay.Store(max(t.delay.Load(), int64(now.Sub(t.appended))))
+		t.delay = max(t.delay, now.Sub(t.appended))
 	}
 }
 
 // compareWrite notes whether a write was slow. The appender calls it before the write counts as synced.
-func (n *Node) compareWrite(changes unsynced, took time.Duration) {
+func (a *appender) compareWrite(changes unsynced, took time.Duration) {
 	if changes.first == 0 {
 		return
 	}
-	now, last := time.Now(), n.pace.slow.Load()
+	now, last := time.Now(), a.slowDisk.Load()
 	switch {
-	case n.outpaces(took, n.cfg.TickInterval):
+	case a.outpaces(took, a.cfg.TickInterval):
 		next := slowWrites{count: 1, took: took, ended: now}
 		if last != nil {
 			next.count += last.count
 		}
-		n.pace.slow.Store(&next)
-	case last != nil && now.Sub(last.ended) >= n.electionTimeout()/2: // a throttled disk has quick writes too
-		n.pace.slow.Store(nil)
+		a.slowDisk.Store(&next)
+	case last != nil && now.Sub(last.ended) >= a.electionTimeout()/2: // a throttled disk has quick writes too
+		a.slowDisk.Store(nil)
 	}
 }
 
 // SlowWrite returns how long the last WAL write took if this node's disk is steadily slower than a quorum's, and otherwise 0.
 func (n *Node) SlowWrite(now time.Time) time.Duration {
-	if s := n.pace.slow.Load(); s != nil && s.count >= minSlowWrites && now.Sub(s.ended) < slowMemory {
+	if s := n.slowDisk.Load(); s != nil && s.count >= minSlowWrites && now.Sub(s.ended) < slowMemory {
 		return s.took
 	}
 	return 0
@@ -100,26 +97,26 @@ func (n *Node) Outpaced(now time.Time) bool {
 }
 
 // holdsBack reports whether a leader's disk is so far behind a quorum's that its apply loop slows the writers of all members.
-func (n *Node) holdsBack(now time.Time) bool {
-	return n.outpaces(max(n.StalledFor(now), n.DiskLag(now).Age), n.electionTimeout())
+func (c *core) holdsBack(now time.Time) bool {
+	return c.outpaces(max(c.StalledFor(now), c.DiskLag(now).Age), c.electionTimeout())
 }
 
 // outpaces reports whether a quorum is several times faster than the current WAL write, provided that has taken minimum.
 func (n *Node) outpaces(took, minimum time.Duration) bool {
-	limit := max(minimum, outpacedFactor*time.Duration(n.pace.quorum.delay.Load()))
+	limit := max(minimum, outpacedFactor*time.Duration(n.quorumDelay.Load()))
 	return took >= limit && n.commit.Load() > n.Synced()
 }
 
 // blocksFollowers reports whether a leader's WAL write has taken several election timeouts, while one follower stores entries several
 // times faster, and too few replicate for Outpaced to tell. The others may be waiting for the leader's disk, which a snapshot and the
 // admission of a restarted member both need. They may also be down, and then no leader can be elected, so this waits longer.
-func (n *Node) blocksFollowers(now time.Time, f followers) bool {
+func (c *core) blocksFollowers(now time.Time, f followers) bool {
 	if quorum := (f.count+1)/2 + 1; f.count < quorum || f.replicating >= quorum {
-		n.pace.replicating = now
+		c.pace.replicating = now
 	}
-	if now.Sub(n.pace.replicating) < n.electionTimeout() { // raft marks all followers as inactive once per election timeout
+	if now.Sub(c.pace.replicating) < c.electionTimeout() { // raft marks all followers as inactive once per election timeout
 		return false
 	}
-	limit := outpacedFactor * max(n.electionTimeout(), time.Duration(n.pace.follower.delay.Load()))
-	return n.StalledFor(now) >= limit && f.match > n.Synced()
+	limit := outpacedFactor * max(c.electionTimeout(), c.pace.follower.delay)
+	return c.StalledFor(now) >= limit && f.match > c.Synced()
 }

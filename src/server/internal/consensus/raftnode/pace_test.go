@@ -21,7 +21,7 @@ func TestPaceLeavesOutElections(t *testing.T) {
 			p.append([]*raftpb.Entry{{Index: new(uint64(8)), Term: new(term)}})
 			time.Sleep(time.Millisecond)
 			p.stored(8)
-			if got := time.Duration(p.delay.Load()); got != want {
+			if got := p.delay; got != want {
 				t.Errorf("with the next entry in term %d, the delay is %v, want %v", term, got, want)
 			}
 		}
@@ -143,7 +143,7 @@ func TestTimingRestartsWhenTheEntryIsReplaced(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		p.stored(7)
-		NewWithT(t).Expect(p.delay.Load()).To(BeEquivalentTo(time.Second))
+		NewWithT(t).Expect(p.delay).To(Equal(time.Second))
 	})
 }
 
@@ -151,7 +151,7 @@ func TestOnlyALeaderCountsAnOverdueEntry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader, follower := newLeader(t), newFollower(t)
 		delays := func(s *scripted) []time.Duration {
-			return []time.Duration{time.Duration(s.pace.quorum.delay.Load()), time.Duration(s.pace.follower.delay.Load())}
+			return call(s.Node, func(c *core) []time.Duration { return []time.Duration{c.pace.quorum.delay, c.pace.follower.delay} })
 		}
 		follower.replicate(10, 10, 1)
 		leader.sleep(2 * tick)
@@ -211,7 +211,7 @@ func TestLeaderBlocksFollowersAfterThreeTimeoutsWithoutAQuorum(t *testing.T) {
 		"the followers are no quorum": {followers{count: 1, replicating: 1, match: 11}, 3 * timeout, timeout, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			n := &Node{cfg: Config{TickInterval: tick, ElectionTicks: 10}}
+			n := &core{Node: &Node{cfg: Config{TickInterval: tick, ElectionTicks: 10}}}
 			n.appends.init(10)
 			n.writing.Begin()
 			now := time.Now().Add(c.stalled)

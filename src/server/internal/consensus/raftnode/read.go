@@ -20,41 +20,41 @@ const maxHeldReads = 64
 // stepReads passes read index requests to raft, unless this node is a sole voter that has not committed in its term yet. Raft
 // postpones them only if there are several voters. A sole voter would respond with the commit index that it loaded from disk, which
 // is not synced and may be behind acknowledged writes.
-func (n *Node) stepReads() {
-	if len(n.reads) == 0 {
+func (c *core) stepReads() {
+	if len(c.reads) == 0 {
 		return
 	}
-	n.publishStatus() // the election or the commit may have been in this very batch
-	if n.awaitingTermCommit && len(n.partners) == 0 {
-		n.reads = n.reads[max(0, len(n.reads)-maxHeldReads):]
+	c.publishStatus() // the election or the commit may have been in this very batch
+	if c.awaitingTermCommit && len(c.partners) == 0 {
+		c.reads = c.reads[max(0, len(c.reads)-maxHeldReads):]
 		return
 	}
-	for _, m := range n.reads {
-		if n.awaitingTermCommit || !slices.Contains(n.partners, m.GetFrom()) {
-			_ = n.raw.Step(m) // without a leader it is dropped, and retried by its sender
+	for _, m := range c.reads {
+		if c.awaitingTermCommit || !slices.Contains(c.partners, m.GetFrom()) {
+			_ = c.raw.Step(m) // without a leader it is dropped, and retried by its sender
 			continue
 		}
-		n.cfg.Send([]*raftpb.Message{{
-			Type: raftpb.MsgReadIndexResp.Enum(), From: new(n.cfg.ID), To: m.From,
-			Term: new(n.term.Load()), Index: new(n.commit.Load()), Entries: m.GetEntries(),
+		c.cfg.Send([]*raftpb.Message{{
+			Type: raftpb.MsgReadIndexResp.Enum(), From: new(c.cfg.ID), To: m.From,
+			Term: new(c.term.Load()), Index: new(c.commit.Load()), Entries: m.GetEntries(),
 		}})
 	}
-	clear(n.reads)
-	n.reads = n.reads[:0]
+	clear(c.reads)
+	c.reads = c.reads[:0]
 }
 
 // updateQuorum records whether this node is the leader and a quorum alone, or together with any one other voter. That takes effect
 // only once it has committed an entry of its own term, since its commit index may be stale until then.
-func (n *Node) updateQuorum() {
-	s := n.raw.Status()
+func (c *core) updateQuorum() {
+	s := c.raw.Status()
 	voters := s.Config.Voters[0]
-	_, voter := voters[n.cfg.ID]
+	_, voter := voters[c.cfg.ID]
 	small := s.RaftState == raft.StateLeader && voter && len(voters) <= 3 && len(s.Config.Voters[1]) == 0
-	n.partners, n.awaitingTermCommit = nil, false
+	c.partners, c.awaitingTermCommit = nil, false
 	if small {
-		n.partners = slices.DeleteFunc(voters.Slice(), func(id uint64) bool { return id == n.cfg.ID })
-		term, err := n.cfg.Storage.Term(s.HardState.GetCommit())
-		n.awaitingTermCommit = err != nil || term != s.HardState.GetTerm()
+		c.partners = slices.DeleteFunc(voters.Slice(), func(id uint64) bool { return id == c.cfg.ID })
+		term, err := c.cfg.Storage.Term(s.HardState.GetCommit())
+		c.awaitingTermCommit = err != nil || term != s.HardState.GetTerm()
 	}
-	n.soleVoter.Store(small && len(n.partners) == 0 && !n.awaitingTermCommit)
+	c.soleVoter.Store(small && len(c.partners) == 0 && !c.awaitingTermCommit)
 }

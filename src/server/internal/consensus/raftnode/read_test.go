@@ -130,7 +130,7 @@ func TestReadSeesTheMessagesOfItsOwnBatch(t *testing.T) {
 		}
 		s.inbox.addMessages(addressed(raftpb.MsgAppResp, 3, 2, &raftpb.Message{Index: new(uint64(11))}), read())
 		s.expectSent("the batch has the first commit", "ReadIndexResp index=11 entries=1")
-		s.inCore(func() {})
+		s.inCore(func(*core) {})
 		s.expectSent("there is one response")
 		s.inbox.addMessages(addressed(raftpb.MsgHeartbeat, 3, 3, &raftpb.Message{}), read())
 		s.expectSent("the batch deposes the leader")

@@ -14,14 +14,14 @@ type acknowledgement struct{ to, term, index uint64 }
 //
 // The first acknowledgement may have been lost. The leader then repeats its append after the next heartbeat. That one changes no
 // hard state, so it is acknowledged.
-func (n *Node) dropRepeatedAcks(m *raftpb.Message) {
+func (c *core) dropRepeatedAcks(m *raftpb.Message) {
 	onlyCommits := m.Commit != nil && len(m.GetEntries()) == 0 && m.GetSnapshot() == nil
 	m.Responses = slices.DeleteFunc(m.Responses, func(r *raftpb.Message) bool {
-		if r.GetType() != raftpb.MsgAppResp || r.GetReject() || r.GetTo() == n.cfg.ID {
+		if r.GetType() != raftpb.MsgAppResp || r.GetReject() || r.GetTo() == c.cfg.ID {
 			return false
 		}
-		last := n.lastAck
-		n.lastAck = acknowledgement{r.GetTo(), r.GetTerm(), r.GetIndex()}
-		return onlyCommits && n.lastAck == last
+		last := c.lastAck
+		c.lastAck = acknowledgement{r.GetTo(), r.GetTerm(), r.GetIndex()}
+		return onlyCommits && c.lastAck == last
 	})
 }

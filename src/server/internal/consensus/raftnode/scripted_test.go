@@ -187,8 +187,8 @@ func (s *scripted) sleep(d time.Duration) {
 }
 
 // inCore runs f in the core.
-func (s *scripted) inCore(f func()) {
-	call(s.Node, func(*raft.RawNode) bool { f(); return true })
+func (s *scripted) inCore(f func(*core)) {
+	call(s.Node, func(c *core) bool { f(c); return true })
 	synctest.Wait()
 }
 

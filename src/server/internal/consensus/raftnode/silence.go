@@ -16,26 +16,26 @@ import (
 const suspectTicks = 3
 
 // countSilence runs before each tick of raft.
-func (n *Node) countSilence() {
-	leader := n.leader.Load()
-	if leader == raft.None || leader == n.cfg.ID {
+func (c *core) countSilence() {
+	leader := c.leader.Load()
+	if leader == raft.None || leader == c.cfg.ID {
 		return
 	}
-	if n.silentTicks++; n.silentTicks == n.cfg.ElectionTicks {
-		n.electWithout(leader)
+	if c.silentTicks++; c.silentTicks == c.cfg.ElectionTicks {
+		c.electWithout(leader)
 	}
 }
 
 // noteLeaderMessage ends the silence if m is one of the leader's messages that also reset raft's election timer.
-func (n *Node) noteLeaderMessage(m *raftpb.Message) {
+func (c *core) noteLeaderMessage(m *raftpb.Message) {
 	t := m.GetType()
-	if m.GetFrom() != n.leader.Load() || t != raftpb.MsgHeartbeat && t != raftpb.MsgApp && t != raftpb.MsgSnap {
+	if m.GetFrom() != c.leader.Load() || t != raftpb.MsgHeartbeat && t != raftpb.MsgApp && t != raftpb.MsgSnap {
 		return
 	}
-	if n.suspectsLeader() {
-		n.blocked = false
+	if c.suspectsLeader() {
+		c.blocked = false
 	}
-	n.silentTicks = 0
+	c.silentTicks = 0
 }
 
-func (n *Node) suspectsLeader() bool { return n.silentTicks >= suspectTicks }
+func (c *core) suspectsLeader() bool { return c.silentTicks >= suspectTicks }

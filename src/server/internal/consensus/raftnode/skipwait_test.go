@@ -73,6 +73,6 @@ func TestSkipWaitLeavesTwoTicks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScripted(t)
 		s.SkipWait()
-		s.w.Expect(call(s.Node, func(*raft.RawNode) int { return s.cfg.ElectionTicks - s.ticks })).To(Equal(2))
+		s.w.Expect(call(s.Node, func(c *core) int { return c.cfg.ElectionTicks - c.ticks })).To(Equal(2))
 	})
 }

@@ -15,7 +15,7 @@ func TestSlowWritesAreCountedAndLogged(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := NewWithT(t)
 			core, logs := observer.New(zap.WarnLevel)
-			n := &Node{cfg: Config{ID: 1, TickInterval: 100 * time.Millisecond, Logger: zap.New(core)}}
+			n := &appender{Node: &Node{cfg: Config{ID: 1, TickInterval: 100 * time.Millisecond, Logger: zap.New(core)}}}
 			n.leader.Store(1)
 			for range 30 {
 				time.Sleep(took)

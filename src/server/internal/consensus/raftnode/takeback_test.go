@@ -8,7 +8,6 @@ import (
 	"time"
 
 	. "github.com/onsi/gomega"
-	"go.etcd.io/raft/v3"
 )
 
 // taker is an owner that remembers what became of its proposal.
@@ -106,6 +105,6 @@ func TestProposalsTakenBackAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScripted(t)
 		s.TakeBack(make([]Proposal, maxPendingProposals+1))
-		s.w.Expect(call(s.Node, func(*raft.RawNode) int { return len(s.held) })).To(Equal(maxPendingProposals))
+		s.w.Expect(call(s.Node, func(c *core) int { return len(c.held) })).To(Equal(maxPendingProposals))
 	})
 }

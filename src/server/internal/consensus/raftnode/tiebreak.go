@@ -31,12 +31,12 @@ func (r rank) above(other rank) bool {
 }
 
 // notePreVote records m if it is a pre-vote request of the fast election, whether sent or received.
-func (n *Node) notePreVote(m *raftpb.Message) {
-	e := &n.fastElection
+func (c *core) notePreVote(m *raftpb.Message) {
+	e := &c.fastElection
 	if m.GetType() != raftpb.MsgPreVote || !e.isFor(m.GetTerm()) {
 		return
 	}
-	if r := rankOf(m); r.id == n.cfg.ID {
+	if r := rankOf(m); r.id == c.cfg.ID {
 		e.tie.own = r
 	} else if r.above(e.tie.rival) {
 		e.tie.rival = r
@@ -45,8 +45,8 @@ func (n *Node) notePreVote(m *raftpb.Message) {
 
 // holdPreVote holds m if it grants a pre-vote to this member while a rival ranks higher, and reports whether it did. The rival may be
 // unable to win, for example behind a one-way partition, so this member waits for at most about a third of the election timeout.
-func (n *Node) holdPreVote(m *raftpb.Message) bool {
-	e := &n.fastElection
+func (c *core) holdPreVote(m *raftpb.Message) bool {
+	e := &c.fastElection
 	if m.GetType() != raftpb.MsgPreVoteResp || m.GetReject() || !e.isFor(m.GetTerm()) {
 		return false
 	}
@@ -57,16 +57,16 @@ func (n *Node) holdPreVote(m *raftpb.Message) bool {
 		return false
 	}
 	// The wait starts when this member could win. Until then the rival may be waiting too, for example for the same slow disk.
-	if len(e.tie.grantedBy) > len(n.raw.Status().Config.Voters.IDs())/2 {
-		e.tie.releaseTick = min(e.tie.releaseTick, e.ticks+1+n.cfg.ElectionTicks/3)
+	if len(e.tie.grantedBy) > len(c.raw.Status().Config.Voters.IDs())/2 {
+		e.tie.releaseTick = min(e.tie.releaseTick, e.ticks+1+c.cfg.ElectionTicks/3)
 	}
 	e.tie.held = append(e.tie.held, m)
 	return true
 }
 
 // releasePreVotes runs at every tick of a fast election, and passes the held messages to raft when the wait is over.
-func (n *Node) releasePreVotes() {
-	if e := &n.fastElection; e.ticks == e.tie.releaseTick {
-		n.inbox.addMessages(e.tie.held...)
+func (c *core) releasePreVotes() {
+	if e := &c.fastElection; e.ticks == e.tie.releaseTick {
+		c.inbox.addMessages(e.tie.held...)
 	}
 }

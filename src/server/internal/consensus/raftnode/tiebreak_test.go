@@ -9,7 +9,6 @@ import (
 	"time"
 
 	. "github.com/onsi/gomega"
-	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 )
 
@@ -148,7 +147,7 @@ func TestPreVotesAreHeldOnlyForAHigherRival(t *testing.T) {
 				s.sleep(tick)
 			}
 			s.w.Expect(s.Term()).To(BeEquivalentTo(2), name)
-			held := call(s.Node, func(*raft.RawNode) int { return len(s.fastElection.tie.held) })
+			held := call(s.Node, func(c *core) int { return len(c.fastElection.tie.held) })
 			s.w.Expect(held).To(BeNumerically("<=", 5), "one of its own for each turn, and that of member 3")
 		})
 	}

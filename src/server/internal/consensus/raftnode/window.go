@@ -8,7 +8,7 @@ const smallProposalBytes = 16 << 10
 // windows is flow control for a node's own proposals. A leader cannot slow down the proposals that followers forward, because they
 // share a stream with the acknowledgements that it needs to make progress. So each node limits what it has in the log at a time,
 // and keeps the rest, whose clients have paid for the memory. Small proposals have their own window, so that they do not wait
-// behind large ones. Only the core uses it.
+// behind large ones.
 type windows struct {
 	limitBytes int64
 	lifeTicks  int // after which a proposal is presumed lost

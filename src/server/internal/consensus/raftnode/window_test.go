@@ -55,7 +55,7 @@ func TestNewLeaderOpensTheWindow(t *testing.T) {
 		}
 		s.expectSent("the window is full", "Prop entries=1")
 		s.receive(raftpb.MsgHeartbeat, 2, 2, &raftpb.Message{})
-		s.inCore(func() {})
+		s.inCore(func(*core) {})
 		s.expectSent("the first proposal may be lost", "HeartbeatResp", "Prop entries=1")
 	})
 }
