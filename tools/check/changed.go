@@ -36,7 +36,7 @@ func changedParts(since string) ([]part, error) {
 	}
 	changed, affected := affectedBy(files, packages)
 	return []part{
-		{name: "lint", description: "gofmt, go vet and generated files, for what has changed", run: func(c *counts, _ level) error {
+		{name: "lint", description: "the linters and generated files, for what has changed", run: func(c *counts, _ level) error {
 			return lintFiles(c, files, changed)
 		}},
 		{name: "unit", description: "the tests of the packages that the change affects", run: func(c *counts, _ level) error {

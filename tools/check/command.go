@@ -64,3 +64,21 @@ func command(name string, args ...string) error {
 	}
 	return nil
 }
+
+// commandIn returns a command of low priority for the workspace, or for the module in dir if that is not empty.
+func commandIn(dir, name string, args ...string) *exec.Cmd {
+	cmd := lowPriority(name, args...)
+	if dir != "" {
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOWORK=off")
+	}
+	return cmd
+}
+
+// toolIn is like commandIn, for a tool that the top go.mod pins. A module outside the workspace has no tools of its own.
+func toolIn(dir, tool string, args ...string) (*exec.Cmd, error) {
+	path, err := output("go", "tool", "-n", tool)
+	if err != nil {
+		return nil, err
+	}
+	return commandIn(dir, path, args...), nil
+}

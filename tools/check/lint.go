@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 )
 
 // generators are the tools whose output is committed, each with the files that can make it stale.
@@ -29,11 +28,7 @@ func lint(c *counts, to level) error {
 	if err := lintFiles(c, files, workspace); err != nil {
 		return err
 	}
-	if err := command("go", append([]string{"tool", "staticcheck"}, workspace...)...); err != nil {
-		return err
-	}
-	c.pass()
-	if err := lintInterop(); err != nil {
+	if err := deadCode(); err != nil {
 		return err
 	}
 	c.pass()
@@ -62,17 +57,28 @@ func lintOtherSystems(c *counts) error {
 	return nil
 }
 
-// lintFiles checks the format of files and what is generated from them, and vets packages. Files may have been deleted.
+// lintFiles checks files and what is generated from them, and lints packages of the workspace. Files may have been deleted.
 func lintFiles(c *counts, files, packages []string) error {
 	if err := gofmt(files); err != nil {
 		return err
 	}
 	c.pass()
+	lines, err := linesSince(lintedSince)
+	if err != nil {
+		return err
+	}
+	if err := lines.shellcheck(c, files); err != nil {
+		return err
+	}
 	if len(packages) > 0 {
-		if err := command("go", append([]string{"vet"}, packages...)...); err != nil {
+		if err := lintPackages(c, lines, "", packages); err != nil {
 			return err
 		}
-		c.pass()
+	}
+	if slices.ContainsFunc(files, inInterop) {
+		if err := lintPackages(c, lines, interopDir, []string{"./..."}); err != nil {
+			return err
+		}
 	}
 	for _, g := range generators {
 		if !slices.ContainsFunc(files, g.files.MatchString) {
@@ -103,19 +109,22 @@ func gofmt(files []string) error {
 	return err
 }
 
-// lintInterop runs the same linters on e2e/interop, which is outside the workspace and has no tools of its own.
-func lintInterop() error {
-	staticcheck, err := exec.Command("go", "tool", "-n", "staticcheck").Output()
+// lintPackages runs go vet, staticcheck and errcheck in the workspace, or in the module in dir if that is not empty.
+func lintPackages(c *counts, lines newLines, dir string, packages []string) error {
+	staticcheck, err := toolIn(dir, "staticcheck", packages...)
 	if err != nil {
-		return fmt.Errorf("go tool -n staticcheck: %w", err)
+		return err
 	}
-	for _, linter := range [][]string{{"go", "vet"}, {strings.TrimSpace(string(staticcheck))}} {
-		cmd := lowPriority(linter[0], append(linter[1:], "./...")...)
-		cmd.Dir, cmd.Env = interopDir, append(os.Environ(), "GOWORK=off")
+	for _, cmd := range []*exec.Cmd{commandIn(dir, "go", append([]string{"vet"}, packages...)...), staticcheck} {
 		if out, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("%s in %s: %w\n%s", cmd, cmd.Dir, err, bytes.TrimSpace(out))
+			return fmt.Errorf("%s: %w\n%s", cmd, err, bytes.TrimSpace(out))
 		}
+		c.pass()
 	}
+	if err := lines.ignoredErrors(dir, packages); err != nil {
+		return err
+	}
+	c.pass()
 	return nil
 }
 

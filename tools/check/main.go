@@ -47,7 +47,7 @@ var inBackground = []string{"lint", "workflows", "chart", "vulnerabilities"}
 var precompile = map[string]func(level){"e2e": downloadForSpecs, "race": compileForRace, "bazel": compileForBazel}
 
 var parts = []part{
-	{"lint", "gofmt, go vet, staticcheck, up-to-date generated files; at night, cross-compilation", all, lint},
+	{"lint", "gofmt, vet, staticcheck, errcheck, deadcode, shellcheck, generated files; at night, cross-compilation", all, lint},
 	{"unit", "the tests of every module of the workspace", quick, unit},
 	{"e2e", "real processes: one member, clusters, kills", quick, endToEnd},
 	{"interop", "etcd's client, command line and data directories against quoin", all, interop},
