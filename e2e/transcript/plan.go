@@ -15,8 +15,6 @@ const (
 
 // plan says what a file expects of the server before its first record, and which records are left out.
 type plan struct {
-	// after names the file whose end state is the state that this one begins with; "" is an empty store at revision 1.
-	after string
 	// fillers is how many keys are put before the first record to reach the revision at which it was captured.
 	fillers int
 	// leases are granted with these ids before the first record.
@@ -40,7 +38,6 @@ var plans = map[string]plan{
 		omitted: map[int]string{20: "the id is in encoded responses later on, so the lease is granted with it beforehand"},
 	},
 	Txn: {
-		after:   KV,
 		scripts: txnScripts,
 		omitted: map[int]string{
 			19: panics + ": a comparison of a lease works",
@@ -55,20 +52,16 @@ var plans = map[string]plan{
 		},
 	},
 	Lease: {
-		after:   Watch,
 		scripts: leaseScripts,
 	},
 	Watch: {
-		after:   Txn,
 		scripts: watchScripts,
 	},
 	LockElect: {
-		after:   Lease,
 		scripts: lockScripts,
 	},
 	Auth: {scripts: authScripts},
 	KVExtra: {
-		after:   "golden directory single37",
 		scripts: directoryScripts,
 	},
 }
@@ -80,6 +73,3 @@ func Omitted(file string) map[int]string {
 	}
 	return plans[file].omitted
 }
-
-// After names what the server must hold before a file is replayed: another file's end state, a directory, or nothing.
-func After(file string) string { return plans[file].after }
