@@ -17,6 +17,7 @@ import (
 	"quoin.dev/backup/internal/keyring"
 	"quoin.dev/backup/internal/objstore"
 	"quoin.dev/backup/internal/rebuild"
+	"quoin.dev/pkg/cli"
 )
 
 // archiveFlags say where the backups are and how they are encrypted.
@@ -47,7 +48,7 @@ func (f *archiveFlags) defineFrom(fs *pflag.FlagSet) {
 
 func (f *archiveFlags) open(ctx context.Context) (*archive.Archive, error) {
 	if f.url == "" {
-		return nil, usagef("--%s is required: a directory, or a URL such as s3://BUCKET/PREFIX", f.urlFlag)
+		return nil, cli.Usagef("--%s is required: a directory, or a URL such as s3://BUCKET/PREFIX", f.urlFlag)
 	}
 	ring, err := keyring.Load(f.identities, f.recipients)
 	if err != nil {
@@ -55,7 +56,7 @@ func (f *archiveFlags) open(ctx context.Context) (*archive.Archive, error) {
 	}
 	store, err := objstore.Open(ctx, f.url)
 	if err != nil && !errors.Is(err, objstore.ErrDenied) {
-		return nil, usagef("--%s: %w", f.urlFlag, err)
+		return nil, cli.Usagef("--%s: %w", f.urlFlag, err)
 	}
 	if err != nil {
 		return nil, err
@@ -119,7 +120,7 @@ func parseTime(text string) (time.Time, error) {
 // job resolves the selection. If it is ambiguous, job lists the timelines.
 func (a *app) job(ctx context.Context, f *selectionFlags) (*rebuild.Job, catalog.Catalog, error) {
 	if f.Revision != 0 && !f.At.IsZero() {
-		return nil, nil, usagef("specify --at or --revision, not both")
+		return nil, nil, cli.Usagef("specify --at or --revision, not both")
 	}
 	arc, cat, err := f.load(ctx)
 	if err != nil {

@@ -21,6 +21,7 @@ import (
 	"quoin.dev/backup/internal/agent"
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/backup/internal/rebuild"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/human"
 	"quoin.dev/pkg/plain"
 )
@@ -84,7 +85,7 @@ func (a *app) runCommand() *cobra.Command {
 		Long: "Makes a full copy, and then stores every change in increments. Each full copy, and the increments that lead to it, are read\n" +
 			"back, restored and compared with the cluster's hash. After a restart it resumes from the last backup. Several instances\n" +
 			"may run at once.\n\n" + keepHelp,
-		Example: examples("run --to /var/backups/quoin --keep 7d:1h,90d:1d",
+		Example: cli.Examples(program, "run --to /var/backups/quoin --keep 7d:1h,90d:1d",
 			"run --to s3://backups/prod --age-identity backup.key --metrics-addr 127.0.0.1:2382"),
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -143,11 +144,13 @@ func (a *app) onceCommand() *cobra.Command {
 	var f backupFlags
 	var verify bool
 	cmd := &cobra.Command{
-		Use:     "once --to URL",
-		Short:   "Make and verify one full copy",
-		Long:    "Makes one full copy, reads it back, restores it to a temporary directory and compares its hash with the cluster's.\n\n" + keepHelp,
-		Example: examples("once --to /var/backups/quoin", "once --to gs://backups/prod --endpoints https://node1:2379 --cacert ca.crt --keep 30d"),
-		Args:    cobra.NoArgs,
+		Use:   "once --to URL",
+		Short: "Make and verify one full copy",
+		Long:  "Makes one full copy, reads it back, restores it to a temporary directory and compares its hash with the cluster's.\n\n" + keepHelp,
+		Example: cli.Examples(program,
+			"once --to /var/backups/quoin",
+			"once --to gs://backups/prod --endpoints https://node1:2379 --cacert ca.crt --keep 30d"),
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := a.setUp(cmd.Context(), &f, nil); err != nil {
 				return err

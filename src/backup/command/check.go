@@ -12,6 +12,7 @@ import (
 	"quoin.dev/backup/internal/agent"
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/backup/internal/rebuild"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 )
 
@@ -30,8 +31,11 @@ func (a *app) checkCommand() *cobra.Command {
 		Long: "Restores a backup to a temporary directory, by default the newest state, and exits with 1 if that fails. The outcome is\n" +
 			"recorded in the destination.\n\n" +
 			"The cluster's hash was recorded with each full copy. To compare the hash of another revision, set --endpoints.",
-		Example: examples("check --from s3://backups/prod", "check --from s3://backups/prod --endpoints 127.0.0.1:2379", "check --from /var/backups/quoin --all"),
-		Args:    cobra.NoArgs,
+		Example: cli.Examples(program,
+			"check --from s3://backups/prod",
+			"check --from s3://backups/prod --endpoints 127.0.0.1:2379",
+			"check --from /var/backups/quoin --all"),
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if f.all {
 				return a.checkAll(cmd.Context(), &f)
@@ -80,7 +84,7 @@ func (a *app) check(ctx context.Context, f *checkFlags, j *rebuild.Job) error {
 
 func (a *app) checkAll(ctx context.Context, f *checkFlags) error {
 	if f.selection.Selection != (catalog.Selection{}) {
-		return usagef("--all cannot be combined with --at, --revision, --copy or --timeline")
+		return cli.Usagef("--all cannot be combined with --at, --revision, --copy or --timeline")
 	}
 	arc, cat, err := f.selection.load(ctx)
 	if err != nil {

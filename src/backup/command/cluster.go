@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/client"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/tlsfiles"
 )
@@ -36,7 +37,7 @@ func (f *clusterFlags) define(fs *pflag.FlagSet, defaultEndpoints ...string) {
 func (a *app) clientConfig(f *clusterFlags) (client.Config, error) {
 	cfg := client.Config{Endpoints: f.endpoints, Logger: zap.NewNop()}
 	if (f.files.Cert == "") != (f.files.Key == "") {
-		return cfg, usagef("--cert and --key must be set together")
+		return cfg, cli.Usagef("--cert and --key must be set together")
 	}
 	if f.files.CA != "" || f.files.Cert != "" {
 		store, err := tlsfiles.Open(tlsfiles.Options{
@@ -50,7 +51,7 @@ func (a *app) clientConfig(f *clusterFlags) (client.Config, error) {
 	}
 	probe, err := client.New(cfg) // without a user, it only checks the endpoints' syntax
 	if err != nil {
-		return cfg, usagef("--endpoints: %w", err)
+		return cfg, cli.Usagef("--endpoints: %w", err)
 	}
 	_ = probe.Close()
 	if f.user == "" {
@@ -59,7 +60,7 @@ func (a *app) clientConfig(f *clusterFlags) (client.Config, error) {
 	if f.passwordFile != "" {
 		cfg.Username = f.user
 		if cfg.Password, err = input.ReadPassword(f.passwordFile); err != nil {
-			return cfg, usagef("--password-file: %w", err)
+			return cfg, cli.Usagef("--password-file: %w", err)
 		}
 		return cfg, nil
 	}
@@ -68,7 +69,7 @@ func (a *app) clientConfig(f *clusterFlags) (client.Config, error) {
 		cfg.Username, cfg.Password, _ = strings.Cut(f.user, ":")
 	}
 	if cfg.Password == "" {
-		return cfg, usagef("--user needs the password in %sPASSWORD; on the command line, other users could read it", envPrefix)
+		return cfg, cli.Usagef("--user needs the password in %sPASSWORD; on the command line, other users could read it", envPrefix)
 	}
 	return cfg, nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"quoin.dev/backup/internal/catalog"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/input/inputflag"
 )
@@ -93,7 +94,7 @@ func (a *app) loadEnv(fs *pflag.FlagSet) (err error) {
 		for _, name := range f.Annotations[envAnnotation] {
 			if text := a.Getenv(name); text != "" && !f.Changed {
 				if setErr := variableReader.Set(f, text); setErr != nil {
-					err = usagef("%s: %w", name, setErr)
+					err = cli.Usagef("%s: %w", name, setErr)
 				}
 				return
 			}

@@ -13,6 +13,7 @@ import (
 
 	"quoin.dev/backup/internal/archive"
 	"quoin.dev/backup/internal/catalog"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/human"
 	"quoin.dev/pkg/plain"
 )
@@ -95,11 +96,11 @@ func (a *app) listCommand() *cobra.Command {
 		Use:     "list --from URL",
 		Short:   "List what can be restored",
 		Long:    "Shows the full copies, oldest first, and how far increments extend them. It reads only manifests, and needs no key.",
-		Example: examples("list --from s3://backups/prod", "list --from /var/backups/quoin -w json"),
+		Example: cli.Examples(program, "list --from s3://backups/prod", "list --from /var/backups/quoin -w json"),
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if format = strings.ToLower(format); format != "table" && format != "json" {
-				return usagef("--write-out must be table or json")
+				return cli.Usagef("--write-out must be table or json")
 			}
 			arc, cat, err := f.load(cmd.Context())
 			if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/backup/internal/rebuild"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 	"quoin.dev/storage/restore"
 )
@@ -33,14 +34,14 @@ func (a *app) restoreCommand() *cobra.Command {
 			"If the backed-up cluster may have started empty after an earlier one, the restore lists the timelines and asks for --timeline.\n\n" +
 			"The restore raises the revision and marks all earlier ones compacted, so that clients with caches notice and re-list.\n\n" +
 			"If the cluster still has a quorum, do not restore a member: remove it and add it again.",
-		Example: examples("restore --from s3://backups/prod --data-dir /var/lib/etcd",
+		Example: cli.Examples(program, "restore --from s3://backups/prod --data-dir /var/lib/etcd",
 			"restore --from s3://backups/prod --data-dir /var/lib/etcd --at 2026-03-01T14:30:00Z",
 			"restore --from s3://backups/prod --data-dir /var/lib/etcd --revision 4711 --name a --initial-advertise-peer-urls https://a:2380 "+
 				"--initial-cluster a=https://a:2380,b=https://b:2380,c=https://c:2380"),
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.DataDir == "" {
-				return usagef("--data-dir is required: a directory that is empty or does not exist")
+				return cli.Usagef("--data-dir is required: a directory that is empty or does not exist")
 			}
 			j, cat, err := a.job(cmd.Context(), &f)
 			if err != nil {
@@ -82,11 +83,13 @@ func (a *app) restoreCommand() *cobra.Command {
 func (a *app) fetchCommand() *cobra.Command {
 	var f selectionFlags
 	cmd := &cobra.Command{
-		Use:     "fetch --from URL FILE",
-		Short:   "Write a backup to a plain snapshot file",
-		Long:    "Writes a backup, by default the newest state, to an unencrypted snapshot file for quoinutl or etcdutl. FILE must not exist.",
-		Example: examples("fetch --from s3://backups/prod snapshot.db", "fetch --from s3://backups/prod --revision 4711 --age-identity backup.key snapshot.db"),
-		Args:    cobra.ExactArgs(1),
+		Use:   "fetch --from URL FILE",
+		Short: "Write a backup to a plain snapshot file",
+		Long:  "Writes a backup, by default the newest state, to an unencrypted snapshot file for quoinutl or etcdutl. FILE must not exist.",
+		Example: cli.Examples(program,
+			"fetch --from s3://backups/prod snapshot.db",
+			"fetch --from s3://backups/prod --revision 4711 --age-identity backup.key snapshot.db"),
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			j, _, err := a.job(cmd.Context(), &f)
 			if err != nil {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,13 +14,16 @@ import (
 
 	"quoin.dev/api/version"
 	"quoin.dev/backup/internal/keyring"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/human"
 	"quoin.dev/pkg/input/inputflag"
 	"quoin.dev/pkg/plain"
-	"quoin.dev/pkg/vfs"
 )
 
 const program = "quoin-backup"
+
+// exitUsage is the exit code after a mistake in the command line or the variables.
+const exitUsage cli.Code = 2
 
 // Process holds the arguments, environment and output streams of a run. The object stores read their credentials from the real
 // environment, which is also searched for the names of unknown variables.
@@ -36,7 +38,6 @@ type Process struct {
 type app struct {
 	Process
 	log     *zap.Logger
-	parsed  bool // cobra has accepted the command line
 	unknown []unknownVariable
 }
 
@@ -47,29 +48,22 @@ func Run(ctx context.Context, p Process) int {
 	a := &app{Process: p, log: newLogger(p.Stderr)}
 	root := a.rootCommand(program)
 	inputflag.Each(root, flagReader.Wrap)
-	root.SetArgs(p.Args)
-	root.SetErr(p.Stderr)
-	cmd, err := root.ExecuteContextC(ctx)
-	if _, usage := errors.AsType[usageError](err); usage || (err != nil && !a.parsed) {
-		plain.Fprintf(p.Stderr, "Error: %v\nRun '%s --help' for usage.\n", plain.Block(err.Error()), cmd.CommandPath())
-		return 2
+	cli.FailByDefault(root)
+	frame := cli.Program{
+		Stdout: out, Stderr: p.Stderr,
+		UsageCode: exitUsage, OutputCode: cli.Failure,
+		Explain: func(err error) string {
+			if ctx.Err() != nil && errors.Is(err, context.Canceled) {
+				err = fmt.Errorf("interrupted: %w", err)
+			}
+			return cli.Explain(err)
+		},
 	}
-	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
-		err = fmt.Errorf("interrupted: %w", err)
-	}
-	if err = errors.Join(err, out.Err()); err != nil {
-		plain.Fprintf(p.Stderr, "Error: %s\n", plain.Message(vfs.ExplainAccess(err).Error()))
-		return 1
-	}
-	return 0
+	return frame.Report(frame.Execute(ctx, root, p.Args))
 }
 
 // Manual returns the command tree for generating manuals. The caller must not execute it.
 func Manual(name string) *cobra.Command { return new(app).rootCommand(name) }
-
-type usageError struct{ error }
-
-func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
 func (a *app) rootCommand(name string) *cobra.Command {
 	root := &cobra.Command{
@@ -79,26 +73,25 @@ func (a *app) rootCommand(name string) *cobra.Command {
 			"A destination is a directory, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or azblob://CONTAINER/PREFIX. For other S3-compatible\n" +
 			"stores, add ?endpoint=https://HOST:PORT. S3 URLs also take region=REGION, addressing=virtual|path, sse=AES256|aws:kms|aws:kms:dsse\n" +
 			"and sse-kms-key-id=KEY. Credentials come from each provider's usual variables, files and roles.",
-		Example: examples("run --to s3://backups/prod --keep 7d:1h,90d:1d", "list --from s3://backups/prod",
+		Example: cli.Examples(program, "run --to s3://backups/prod --keep 7d:1h,90d:1d", "list --from s3://backups/prod",
 			"restore --from s3://backups/prod --data-dir /var/lib/etcd"),
-		Version:       version.Product,
-		SilenceErrors: true,
-		SilenceUsage:  true,
+		Version: version.Product,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
-			a.parsed = true
 			a.reportUnknownVariables(cmd.Root())
 			return a.loadEnv(cmd.Flags())
 		},
 	}
 	root.AddCommand(a.runCommand(), a.onceCommand(), a.listCommand(), a.checkCommand(), a.restoreCommand(), a.fetchCommand(), a.keygenCommand(),
 		&cobra.Command{
-			Use: "version", Short: "Print the version", Example: examples("version"), Args: cobra.NoArgs,
+			Use: "version", Short: "Print the version", Example: cli.Examples(program, "version"), Args: cobra.NoArgs,
 			Run: func(*cobra.Command, []string) { plain.Fprintf(a.Stdout, "%s version: %s\n", program, version.Product) },
 		})
 	root.SetOut(a.Stdout) // the completion command remembers it
 	root.InitDefaultCompletionCmd()
 	completion, _, _ := root.Find([]string{"completion"})
-	completion.RunE = func(*cobra.Command, []string) error { return usagef("specify a shell: bash, zsh, fish or powershell") }
+	completion.RunE = func(*cobra.Command, []string) error {
+		return cli.Usagef("specify a shell: bash, zsh, fish or powershell")
+	}
 	return root
 }
 
@@ -107,7 +100,7 @@ func (a *app) keygenCommand() *cobra.Command {
 		Use:     "keygen FILE",
 		Short:   "Create a key for encrypting backups",
 		Long:    "Writes a new age secret key to FILE, and prints its public key. Without the file, no backup can be restored.",
-		Example: examples("keygen /etc/quoin/backup.key"),
+		Example: cli.Examples(program, "keygen /etc/quoin/backup.key"),
 		Args:    cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			public, err := keyring.Generate(args[0])
@@ -119,11 +112,6 @@ func (a *app) keygenCommand() *cobra.Command {
 			return nil
 		},
 	}
-}
-
-func examples(lines ...string) string {
-	const prefix = "  " + program + " "
-	return prefix + strings.Join(lines, "\n"+prefix)
 }
 
 func newLogger(w io.Writer) *zap.Logger {

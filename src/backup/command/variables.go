@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 	"go.uber.org/zap"
 
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/input"
 )
 
@@ -58,7 +59,7 @@ func (a *app) checkEncryptionVariables() error {
 		if v.similar != "" {
 			advice = "did you mean " + v.similar + "?"
 		}
-		return usagef("%s is not a known variable, so backups would not be encrypted; %s", v.name, advice)
+		return cli.Usagef("%s is not a known variable, so backups would not be encrypted; %s", v.name, advice)
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/keys"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 )
 
@@ -19,7 +20,7 @@ func (a *app) authCommand() *cobra.Command {
 		GroupID: groupAuth,
 		Short:   "Enable, disable and inspect authentication",
 	}
-	cmd.AddCommand(a.authEnableCommand(), a.authDisableCommand(), a.authStatusCommand(), notInEtcd(a.authCanCommand()))
+	cmd.AddCommand(a.authEnableCommand(), a.authDisableCommand(), a.authStatusCommand(), cli.NotInEtcd(a.authCanCommand()))
 	return cmd
 }
 
@@ -29,10 +30,10 @@ func (a *app) authEnableCommand() *cobra.Command {
 		Short: "Enable authentication",
 		Long: "Enable authentication and role-based access control (RBAC).\n\n" +
 			"The root user must exist. It is granted the root role if it does not have it yet.",
-		Example: examples(a.Name, "auth enable"),
+		Example: cli.Examples(a.Name, "auth enable"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 0 {
-				return badArgs("auth enable command does not accept any arguments")
+				return cli.BadArgs("auth enable command does not accept any arguments")
 			}
 			return a.call(cmd, func(ctx context.Context, c *client.Client, _ printer.Printer) error {
 				if err := enableAuth(ctx, c); err != nil {
@@ -69,10 +70,10 @@ func (a *app) authDisableCommand() *cobra.Command {
 		Short: "Disable authentication",
 		Long: "Disable authentication, which gives every client full access. Users, roles and permissions are kept,\n" +
 			"and apply again when authentication is enabled.",
-		Example: examples(a.Name, "auth disable --user root"),
+		Example: cli.Examples(a.Name, "auth disable --user root"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 0 {
-				return badArgs("auth disable command does not accept any arguments")
+				return cli.BadArgs("auth disable command does not accept any arguments")
 			}
 			return a.call(cmd, func(ctx context.Context, c *client.Client, _ printer.Printer) error {
 				if _, err := c.AuthDisable(ctx); err != nil {
@@ -91,10 +92,10 @@ func (a *app) authStatusCommand() *cobra.Command {
 		Short: "Show whether authentication is enabled",
 		Long: "Show whether authentication is enabled, and the auth revision, which counts changes to users, roles\n" +
 			"and permissions. This command needs no credentials.",
-		Example: examples(a.Name, "auth status", "auth status --write-out=json"),
+		Example: cli.Examples(a.Name, "auth status", "auth status --write-out=json"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 0 {
-				return badArgs("auth status command does not accept any arguments")
+				return cli.BadArgs("auth status command does not accept any arguments")
 			}
 			return exchange(a, cmd, (*client.Client).AuthStatus, printer.Printer.AuthStatus)
 		},

@@ -12,6 +12,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/keys"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/cli"
 )
 
 // actions maps each action of `auth can` to the permission type that it requires.
@@ -30,7 +31,7 @@ func (a *app) authCanCommand() *cobra.Command {
 			"Users can check their own access. Checking another user requires the root role.\n\n" +
 			"Some requests need more than one permission. --prev-kv and transaction conditions also need get\n" +
 			"access. A put with a lease also needs put access to all keys attached to that lease.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"auth can alice get jobs/ --prefix",
 			"auth can alice put jobs/7 --user root",
 			"auth can alice delete a d --write-out=json"),
@@ -47,7 +48,7 @@ func (a *app) authCanCommand() *cobra.Command {
 				if err := outputError(out.Verdict(*v)); err != nil || v.Granted {
 					return err
 				}
-				return exit(failure, nil)
+				return cli.Exit(cli.Failure, nil)
 			})
 		},
 	}
@@ -63,17 +64,17 @@ func suggestActions(context.Context, *client.Client) ([]cobra.Completion, error)
 // parseAccessQuery parses the arguments of `auth can` into a Verdict for checkAccess to complete.
 func parseAccessQuery(args []string, prefix, fromKey bool) (*printer.Verdict, error) {
 	if len(args) < 3 || len(args) > 4 {
-		return nil, badArgs("auth can requires a user name, an action, a key and an optional range_end")
+		return nil, cli.BadArgs("auth can requires a user name, an action, a key and an optional range_end")
 	}
 	action := strings.ToLower(args[1])
 	access, known := actions[action]
 	switch {
 	case !known:
-		return nil, badArgs(fmt.Sprintf("unknown action %q; use get, put, delete or watch", args[1]))
+		return nil, cli.BadArgs(fmt.Sprintf("unknown action %q; use get, put, delete or watch", args[1]))
 	case prefix && fromKey:
 		return nil, errPrefixFromKey
 	case action == "put" && (prefix || fromKey || len(args) > 3):
-		return nil, badArgs("put applies to a single key, not a range")
+		return nil, cli.BadArgs("put applies to a single key, not a range")
 	}
 	interval, err := keyInterval(args[2:], prefix, fromKey)
 	if err != nil {
@@ -82,7 +83,7 @@ func parseAccessQuery(args []string, prefix, fromKey bool) (*printer.Verdict, er
 	op := client.OpGet(args[2], interval...)
 	key, end := op.KeyBytes(), op.RangeBytes()
 	if len(end) > 0 && string(end) != "\x00" && string(end) <= string(key) {
-		return nil, badArgs("the range is empty: range_end must be greater than the key")
+		return nil, cli.BadArgs("the range is empty: range_end must be greater than the key")
 	}
 	return &printer.Verdict{User: args[0], Action: action, Access: access, Key: key, RangeEnd: end}, nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/operate/check"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 )
 
@@ -64,7 +65,7 @@ func byLoad[T any](f *checkFlags, small, medium, large, xLarge T) (T, error) {
 	case "xl", "xlarge":
 		return xLarge, nil
 	}
-	return small, exit(badFeature, fmt.Errorf("unknown load option %s", f.load))
+	return small, cli.Exit(cli.BadFeature, fmt.Errorf("unknown load option %s", f.load))
 }
 
 // checkRun is one run of a check.
@@ -97,7 +98,8 @@ func (a *app) check(cmd *cobra.Command, f checkFlags, quote string, run func(*ch
 	case err != nil:
 		return failed(err)
 	case len(resp.Kvs) > 0:
-		return exit(invalidInput, fmt.Errorf("prefix %q has keys. Delete with %s%s del --prefix %s%[2]s first", f.prefix, quote, a.Name, f.prefix))
+		return cli.Exit(cli.InvalidInput, fmt.Errorf("prefix %q has keys. Delete with %s%s del --prefix %s%[2]s first",
+			f.prefix, quote, a.Name, f.prefix))
 	}
 	return run(&checkRun{a, f, cfg, c})
 }
@@ -188,5 +190,5 @@ func checkInterrupted(ctx context.Context) error {
 	if ctx.Err() == nil {
 		return nil
 	}
-	return exit(failure, errors.New("interrupted: the test keys were deleted, and there is no result"))
+	return cli.Exit(cli.Failure, errors.New("interrupted: the test keys were deleted, and there is no result"))
 }

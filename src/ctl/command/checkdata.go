@@ -9,6 +9,7 @@ import (
 
 	"quoin.dev/ctl/internal/operate/check"
 	"quoin.dev/ctl/internal/term"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 )
 
@@ -31,10 +32,10 @@ func (a *app) checkDataScaleCommand() *cobra.Command {
 			"  xl   3,000,000 keys from 1000 clients\n\n" +
 			"The test keys are deleted afterward, but their revisions remain until the next compaction. Do not\n" +
 			"run this test on a production cluster.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"check datascale",
 			"check datascale --load=m --auto-compact --auto-defrag"),
-		Args: ignoreArgs,
+		Args: cli.IgnoreArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			load, err := byLoad(&f, dataLoad{50, 10_000}, dataLoad{200, 100_000}, dataLoad{500, 1_000_000}, dataLoad{1000, 3_000_000})
 			if err != nil {
@@ -80,7 +81,7 @@ func (r *checkRun) dataScale(load dataLoad) error {
 		return memoryErr
 	case len(o.Errors) > 0:
 		r.printErrors(o)
-		return exit(failure, nil)
+		return cli.Exit(cli.Failure, nil)
 	}
 	plain.Fprintf(r.Stdout, "PASS: Approximate system memory used : %.2f MB.\n", float64(after-before)/(1<<20))
 	return nil
@@ -93,7 +94,7 @@ func (r *checkRun) memory(when string) (int64, error) {
 	bytes, err := check.ResidentMemory(ctx, r.cfg.Endpoints[0], r.cfg.TLS)
 	if err != nil {
 		plain.Fprintf(r.Stdout, "%v\nFAIL: Could not read process_resident_memory_bytes %s the put operations.\n", err, when)
-		return 0, exit(failure, nil)
+		return 0, cli.Exit(cli.Failure, nil)
 	}
 	return bytes, nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"quoin.dev/ctl/internal/operate/check"
 	"quoin.dev/ctl/internal/term"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 )
 
@@ -31,10 +32,10 @@ func (a *app) checkPerfCommand() *cobra.Command {
 			"500 ms, and the standard deviation of the latency is at most 100 ms.\n\n" +
 			"The test keys are deleted afterward, but their revisions remain until the next compaction. Do not\n" +
 			"run this test on a production cluster.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"check perf",
 			"check perf --load=m --auto-compact --auto-defrag"),
-		Args: ignoreArgs,
+		Args: cli.IgnoreArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			load, err := byLoad(&f, perfLoad{50, 150}, perfLoad{200, 1000}, perfLoad{500, 8000}, perfLoad{1000, 15000})
 			if err != nil {
@@ -99,7 +100,7 @@ func (r *checkRun) reportPerf(ctx context.Context, o check.Outcome, rate float64
 	say(!(o.Stddev > perfMaxStddev), "Stddev is %fs", "Stddev too high: %fs", o.Stddev)
 	if !passed {
 		plain.Fprintln(r.Stdout, "FAIL")
-		return exit(failure, nil)
+		return cli.Exit(cli.Failure, nil)
 	}
 	plain.Fprintln(r.Stdout, "PASS")
 	return nil

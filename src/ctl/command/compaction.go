@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/client"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 )
 
@@ -21,14 +22,14 @@ func (a *app) compactionCommand() *cobra.Command {
 			"accepts only a number.\n\n" +
 			"The command returns once the compaction is committed, and the old revisions are deleted in the\n" +
 			"background. Compaction does not shrink the database file; run `" + a.Name + " defrag` for that.",
-		Example: examples(a.Name, "compaction 1234", "compaction --physical head~10000"),
+		Example: cli.Examples(a.Name, "compaction 1234", "compaction --physical head~10000"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return badArgs("compaction command needs 1 argument")
+				return cli.BadArgs("compaction command needs 1 argument")
 			}
 			if !strings.HasPrefix(args[0], headName) {
 				if _, err := strconv.ParseInt(args[0], 10, 64); err != nil {
-					return exit(failure, err)
+					return cli.Exit(cli.Failure, err)
 				}
 			}
 			return a.compact(cmd, args[0], physical)
@@ -48,7 +49,7 @@ func (a *app) compact(cmd *cobra.Command, revision string, physical bool) error 
 	if err != nil {
 		head := func() (int64, error) { return a.newestRevision(c, keyRange{key: "\x00"}) }
 		if rev, err = resolveRevision(revision, head); err != nil {
-			return exit(failure, err)
+			return cli.Exit(cli.Failure, err)
 		}
 	}
 	var opts []client.CompactOption

@@ -12,6 +12,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/input"
 )
 
@@ -33,7 +34,7 @@ func (a *app) setup(cmd *cobra.Command, valueOnly bool) (printer.Printer, error)
 		err = fmt.Errorf("%w: ETCDCTL_WRITE_OUT=%s", err, a.flags.writeOut)
 	}
 	if err != nil {
-		return nil, exit(badFeature, err)
+		return nil, cli.Exit(cli.BadFeature, err)
 	}
 	return out, nil
 }
@@ -56,7 +57,8 @@ func (a *app) connect() (*client.Client, error) {
 	}
 	c, err := dial(cfg)
 	if err == nil && len(c.Endpoints()) < len(cfg.Endpoints) {
-		warn(a.Stderr, "ignoring %d of %d endpoints; each must be host:port or a URL", len(cfg.Endpoints)-len(c.Endpoints()), len(cfg.Endpoints))
+		cli.PrintWarning(a.Stderr, "ignoring %d of %d endpoints; each must be host:port or a URL",
+			len(cfg.Endpoints)-len(c.Endpoints()), len(cfg.Endpoints))
 	}
 	return c, err
 }
@@ -69,7 +71,7 @@ func dial(cfg client.Config) (*client.Client, error) {
 	case errors.Is(requestError(err), context.DeadlineExceeded):
 		return nil, failed(err)
 	default:
-		return nil, exit(badConnection, err)
+		return nil, cli.Exit(cli.BadConnection, err)
 	}
 }
 
@@ -81,15 +83,15 @@ func (a *app) clientConfig() (client.Config, error) {
 	cfg.Token = f.token
 	var err error
 	if cfg.Endpoints, err = f.resolveEndpoints(a.ctx, net.DefaultResolver.LookupSRV); err != nil {
-		return cfg, exit(failure, err)
+		return cfg, cli.Exit(cli.Failure, err)
 	}
 	if err = f.configureTLS(&cfg); err != nil {
-		return cfg, exit(badArguments, err)
+		return cfg, cli.Exit(cli.BadArguments, err)
 	}
 	password := f.password
 	if f.lacksPassword() && f.passwordFile != "" {
 		if password, err = input.ReadPassword(f.passwordFile); err != nil {
-			return cfg, exit(badArguments, err)
+			return cfg, cli.Exit(cli.BadArguments, err)
 		}
 	}
 	if f.token == "" { // a token replaces the user name and password
@@ -134,7 +136,7 @@ func (a *app) splitUser(user, password, prompt string) (string, string, error) {
 	if !found {
 		var err error
 		if password, err = a.askPassword(prompt); err != nil {
-			return "", "", exit(ioFailure, err)
+			return "", "", cli.Exit(cli.IOFailure, err)
 		}
 	}
 	return name, password, nil

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/ctl/internal/console"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 )
 
@@ -34,10 +35,10 @@ func (a *app) consoleCommand() *cobra.Command {
 		Long: "Serve a web console on a loopback port until interrupted. It shows the cluster's health, keys, leases, users and members.\n" +
 			"It uses the same credentials as any other command, and never passes them to the browser. You log in with a one-time code.\n\n" +
 			"The console is read-only unless --write is set. Each change is previewed, and applied only when you confirm it.",
-		Example: examples(a.Name, "console", "console --write --user root", "console --open=false --port 8379"),
+		Example: cli.Examples(a.Name, "console", "console --write --user root", "console --open=false --port 8379"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if len(args) > 0 || f.Separator == "" {
-				return badArgs("console takes no arguments, and --separator must not be empty")
+				return cli.BadArgs("console takes no arguments, and --separator must not be empty")
 			}
 			if _, err := a.setup(cmd, false); err != nil {
 				return err

@@ -10,6 +10,7 @@ import (
 	"quoin.dev/ctl/internal/operate/admin"
 	"quoin.dev/ctl/internal/operate/bundle"
 	"quoin.dev/ctl/internal/term"
+	"quoin.dev/pkg/cli"
 )
 
 func (a *app) debugCommand() *cobra.Command {
@@ -19,7 +20,7 @@ func (a *app) debugCommand() *cobra.Command {
 		Short:   "Collect diagnostic data",
 		Long:    "Collect diagnostic data from the members.",
 	}
-	cmd.AddCommand(notInEtcd(a.debugBundleCommand()))
+	cmd.AddCommand(cli.NotInEtcd(a.debugBundleCommand()))
 	return cmd
 }
 
@@ -37,13 +38,13 @@ func (a *app) debugBundleCommand() *cobra.Command {
 			"collect is listed in the output and in README.txt. The exit code is 1 only if no member responds.\n\n" +
 			"With authentication enabled, settings, load and profiles require the root role. Of an etcd member's settings\n" +
 			"only the command line is known, and it serves profiles only with --enable-pprof.",
-		Example: examples(a.Name, "debug bundle", "debug bundle incident.tar.gz --cpu-profile=30s", "debug bundle --dry-run"),
+		Example: cli.Examples(a.Name, "debug bundle", "debug bundle incident.tar.gz --cpu-profile=30s", "debug bundle --dry-run"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case len(args) > 1:
-				return badArgs("debug bundle takes at most one argument, the name of the archive")
+				return cli.BadArgs("debug bundle takes at most one argument, the name of the archive")
 			case o.CPUProfile < 0 || o.CPUProfile > bundle.MaxCPUProfile:
-				return badArgs(fmt.Sprintf("--cpu-profile must be between 0 and %v", bundle.MaxCPUProfile))
+				return cli.BadArgs(fmt.Sprintf("--cpu-profile must be between 0 and %v", bundle.MaxCPUProfile))
 			case len(args) == 1:
 				o.Path = args[0]
 			}

@@ -9,6 +9,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/term"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 )
 
@@ -24,10 +25,10 @@ func (a *app) defragCommand() *cobra.Command {
 			"large database, raise --command-timeout. With several endpoints, one that accepts no connection within\n" +
 			"--dial-timeout is reported as failed, and the others are still defragmented.\n\n" +
 			"To compact, defragment and disarm in one command, use `" + a.Name + " reclaim`.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"defrag --command-timeout=10m",
 			"defrag --cluster --command-timeout=10m"),
-		Args: ignoreArgs,
+		Args: cli.IgnoreArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			t, err := a.target(cmd, &cluster)
 			if err != nil {
@@ -62,7 +63,7 @@ func (t *target) defrag() error {
 		plain.Fprintf(t.app.Stdout, "Finished defragmenting etcd member[%s]. took %s\n", ep, took)
 	}
 	if !complete {
-		return exit(failure, nil) // each failure was printed where it occurred
+		return cli.Exit(cli.Failure, nil) // each failure was printed where it occurred
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 )
 
@@ -33,7 +34,7 @@ func (f *delFlags) register(fs *pflag.FlagSet) {
 // op returns the request. A second argument without --range warns on stderr and gives the operator time to stop.
 func (f *delFlags) op(a *app, args []string) (client.Op, error) {
 	if len(args) == 0 || len(args) > 2 {
-		return client.Op{}, badArgs("del command needs one argument as key and an optional argument as range_end")
+		return client.Op{}, cli.BadArgs("del command needs one argument as key and an optional argument as range_end")
 	}
 	if f.prefix && f.fromKey {
 		return client.Op{}, errPrefixFromKey
@@ -61,7 +62,7 @@ func (a *app) delCommand() *cobra.Command {
 		Short:   "Delete a key or a range of keys",
 		Long: "Delete a key, or the keys from <key> up to but not including [range_end], and print the number of\n" +
 			"deleted keys.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"del greeting",
 			"del --prefix session/ --prev-kv",
 			"del --range a b"),

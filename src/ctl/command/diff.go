@@ -13,12 +13,13 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/client/pages"
 	"quoin.dev/ctl/internal/keys"
+	"quoin.dev/pkg/cli"
 )
 
 // The exit codes of diff are those of diff(1).
 const (
-	exitDifferent exitCode = 1
-	exitTrouble   exitCode = 2
+	exitDifferent cli.Code = 1
+	exitTrouble   cli.Code = 2
 )
 
 func (a *app) diffCommand() *cobra.Command {
@@ -34,7 +35,7 @@ func (a *app) diffCommand() *cobra.Command {
 			"A revision is a number, head for the current revision, or head~N for N revisions before it.\n" +
 			"Compacted revisions cannot be compared.\n\n" +
 			"The exit code is 0 if no key changed, 1 if any did, and 2 on an error.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"diff 4711 head",
 			"diff head~10 head /registry/pods/",
 			"diff 4711 4800 config/ --values",
@@ -54,17 +55,17 @@ func diffResult(different bool, err error) error {
 	case err != nil:
 		return withCode(exitTrouble, err)
 	case different:
-		return exit(exitDifferent, nil)
+		return cli.Exit(exitDifferent, nil)
 	}
 	return nil
 }
 
 // withCode returns err with the given exit code, replacing any code that err already has.
-func withCode(code exitCode, err error) error {
-	if e, ok := errors.AsType[*exitError](err); ok {
-		err = e.err
+func withCode(code cli.Code, err error) error {
+	if e, ok := errors.AsType[*cli.ExitError](err); ok {
+		err = e.Err
 	}
-	return exit(code, err)
+	return cli.Exit(code, err)
 }
 
 func (a *app) diff(cmd *cobra.Command, args []string, values bool) (different bool, err error) {

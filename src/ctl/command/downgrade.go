@@ -8,6 +8,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/cli"
 )
 
 func (a *app) downgradeCommand() *cobra.Command {
@@ -20,7 +21,7 @@ func (a *app) downgradeCommand() *cobra.Command {
 	validate.Use = "validate <TARGET_VERSION>"
 	validate.Short = "Check whether the cluster can be downgraded to a version"
 	validate.Long = "Check whether the cluster can be downgraded to <TARGET_VERSION>, such as 3.6. This changes nothing."
-	validate.Example = examples(a.Name, "downgrade validate 3.6")
+	validate.Example = cli.Examples(a.Name, "downgrade validate 3.6")
 
 	enable := a.downgradeTo(client.DowngradeEnable)
 	enable.Use = "enable <TARGET_VERSION>"
@@ -30,7 +31,7 @@ func (a *app) downgradeCommand() *cobra.Command {
 		"Wait until `" + a.Name + " endpoint status --cluster -w table` shows the target in the STORAGE VERSION\n" +
 		"column for every member. Then restart the members with the older binary, one at a time. The\n" +
 		"downgrade is complete when all members run the target version."
-	enable.Example = examples(a.Name, "downgrade enable 3.6")
+	enable.Example = cli.Examples(a.Name, "downgrade enable 3.6")
 
 	cmd.AddCommand(validate, enable, a.downgradeCancelCommand())
 	return cmd
@@ -42,9 +43,9 @@ func (a *app) downgradeTo(action client.DowngradeAction) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case len(args) == 0:
-				return badArgs("TARGET_VERSION not provided")
+				return cli.BadArgs("TARGET_VERSION not provided")
 			case len(args) > 1:
-				return badArgs("too many arguments")
+				return cli.BadArgs("too many arguments")
 			}
 			return a.downgrade(cmd, action, strings.TrimPrefix(args[0], "v"))
 		},
@@ -56,8 +57,8 @@ func (a *app) downgradeCancelCommand() *cobra.Command {
 		Use:     "cancel",
 		Short:   "Cancel a downgrade",
 		Long:    "Cancel a downgrade. The cluster version returns to the lowest version that any member runs.",
-		Example: examples(a.Name, "downgrade cancel"),
-		Args:    ignoreArgs,
+		Example: cli.Examples(a.Name, "downgrade cancel"),
+		Args:    cli.IgnoreArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.downgrade(cmd, client.DowngradeCancel, "")
 		},

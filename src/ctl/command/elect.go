@@ -10,6 +10,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/client/concurrency"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/cli"
 )
 
 func (a *app) electCommand() *cobra.Command {
@@ -23,15 +24,15 @@ func (a *app) electCommand() *cobra.Command {
 			"With --listen, print the key and value of the current leader and of each new leader.\n\n" +
 			"These elections are for applications. To change the cluster's raft leader,\n" +
 			"use `" + a.Name + " move-leader`.",
-		Example: examples(a.Name, "elect scheduler host-1", "elect --listen scheduler"),
+		Example: cli.Examples(a.Name, "elect scheduler host-1", "elect --listen scheduler"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case len(args) != 1 && len(args) != 2:
-				return badArgs("elect takes one election name argument and an optional proposal argument")
+				return cli.BadArgs("elect takes one election name argument and an optional proposal argument")
 			case listen && len(args) == 2:
-				return badArgs("proposal given but -l is set")
+				return cli.BadArgs("proposal given but -l is set")
 			case !listen && len(args) == 1:
-				return badArgs("no proposal argument but -l not set")
+				return cli.BadArgs("no proposal argument but -l not set")
 			}
 			return a.inSession(cmd, func(ctx context.Context, s *concurrency.Session, out printer.Printer) error {
 				e := concurrency.NewElection(s, args[0])
@@ -62,7 +63,7 @@ func observe(ctx context.Context, e *concurrency.Election, out printer.Printer) 
 	if _, err := e.Leader(ctx); err != nil && !errors.Is(err, concurrency.ErrElectionNoLeader) {
 		return failed(fmt.Errorf("elect: observer lost: %w", err))
 	}
-	return exit(failure, errors.New("elect: observer lost"))
+	return cli.Exit(cli.Failure, errors.New("elect: observer lost"))
 }
 
 func lead(ctx context.Context, s *concurrency.Session, e *concurrency.Election, proposal string, out printer.Printer) error {
@@ -80,6 +81,6 @@ func lead(ctx context.Context, s *concurrency.Session, e *concurrency.Election, 
 	case <-ctx.Done():
 		return nil
 	case <-s.Done():
-		return exit(failure, errors.New("elect: session expired"))
+		return cli.Exit(cli.Failure, errors.New("elect: session expired"))
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/cli"
 )
 
 func (a *app) endpointCommand() *cobra.Command {
@@ -33,10 +34,10 @@ func (a *app) statusCommand(cluster *bool) *cobra.Command {
 			"percentage not in use, quota, is leader, is learner, raft term, raft index, raft applied index,\n" +
 			"errors, downgrade target version, downgrade enabled. Use --write-out=table to print them with\n" +
 			"headers.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"endpoint status --write-out=table",
 			"endpoint status --cluster --write-out=json"),
-		Args: ignoreArgs,
+		Args: cli.IgnoreArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			t, err := a.target(cmd, cluster)
 			if err != nil {
@@ -57,7 +58,7 @@ func (a *app) statusCommand(cluster *bool) *cobra.Command {
 				return err
 			}
 			if lastFailure != nil {
-				return exit(failure, nil) // each failure was printed where it occurred
+				return cli.Exit(cli.Failure, nil) // each failure was printed where it occurred
 			}
 			return nil
 		},
@@ -72,8 +73,8 @@ func (a *app) hashKVCommand(cluster *bool) *cobra.Command {
 		Long: "Show a hash of each endpoint's key-value history up to a revision.\n\n" +
 			"For a given revision, members that were last compacted at the same revision must report the same\n" +
 			"hash. If they do not, one of them is corrupt.",
-		Example: examples(a.Name, "endpoint hashkv --cluster", "endpoint hashkv --cluster --rev=1234"),
-		Args:    ignoreArgs,
+		Example: cli.Examples(a.Name, "endpoint hashkv --cluster", "endpoint hashkv --cluster --rev=1234"),
+		Args:    cli.IgnoreArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			t, err := a.target(cmd, cluster)
 			if err != nil {
@@ -94,7 +95,7 @@ func (a *app) hashKVCommand(cluster *bool) *cobra.Command {
 				return err
 			}
 			if lastFailure != nil {
-				return exit(failure, lastFailure)
+				return cli.Exit(cli.Failure, lastFailure)
 			}
 			return nil
 		},

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"quoin.dev/ctl/internal/term"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/input/inputflag"
 	"quoin.dev/pkg/plain"
@@ -55,7 +56,7 @@ func (a *app) loadEnv(cmd *cobra.Command) error {
 			log.Fatal("conflicting environment variable is shadowed by corresponding command-line flag "+
 				"(either unset environment variable or disable flag))",
 				zap.String("environment-variable", name), zap.String("flag", "--"+f.Name))
-			conflict = exit(failure, nil)
+			conflict = cli.Exit(cli.Failure, nil)
 			return
 		}
 		if value == "" {

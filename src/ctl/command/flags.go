@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/input/inputflag"
 )
@@ -62,14 +63,14 @@ func (g *globalFlags) register(fs *pflag.FlagSet) {
 	fs.BoolVar(&g.insecureSkipTLSVerify, "insecure-skip-tls-verify", false,
 		"use TLS without verifying the server certificate (insecure; for testing only)")
 	fs.StringVar(&g.tlsServerName, "tls-server-name", "",
-		"verify the server certificate against this name instead of the endpoint's host"+notInEtcdMark)
+		"verify the server certificate against this name instead of the endpoint's host"+cli.NotInEtcdMark)
 	fs.StringVar(&g.caFile, "cacert", "", "CA certificate file (PEM) for verifying the server")
 	fs.StringVar(&g.certFile, "cert", "", "client certificate file (PEM); requires --key")
 	fs.StringVar(&g.keyFile, "key", "", "private key file (PEM) for --cert")
 
 	fs.StringVar(&g.user, "user", "", "authenticate as name or name:password; prompts for the password if none is given")
 	fs.StringVar(&g.password, "password", "", "password for --user; --user must then be just the name")
-	fs.StringVar(&g.passwordFile, "password-file", "", "read the password for --user from this file instead of prompting"+notInEtcdMark)
+	fs.StringVar(&g.passwordFile, "password-file", "", "read the password for --user from this file instead of prompting"+cli.NotInEtcdMark)
 	fs.StringVar(&g.token, "auth-jwt-token", "", "JWT to authenticate with instead of a user name and password")
 
 	fs.StringVarP(&g.discoverySRV, "discovery-srv", "d", "", "discover the endpoints from the DNS SRV records of this domain")
@@ -109,9 +110,9 @@ func (a *app) checkDashes(command string, flags *pflag.FlagSet, args []string) e
 		if isFlag && strings.IndexAny(arg, longDashes) == 0 {
 			text := fmt.Sprintf("%s starts with a Unicode dash instead of hyphens; write --%s", arg, flag)
 			if command == "del" || command == "grant-permission" || command == "put" && slices.Index(args, arg) == 1 {
-				return badArgs(text)
+				return cli.BadArgs(text)
 			}
-			warn(a.Stderr, "%s", text)
+			cli.PrintWarning(a.Stderr, "%s", text)
 		}
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
+	"quoin.dev/pkg/cli"
 )
 
 type getFlags struct {
@@ -57,11 +58,11 @@ func (f *getFlags) request(args []string, stderr io.Writer) (key string, opts []
 	args = atMost(2, args, stderr)
 	switch {
 	case len(args) == 0:
-		return "", nil, badArgs("get command needs one argument as key and an optional argument as range_end")
+		return "", nil, cli.BadArgs("get command needs one argument as key and an optional argument as range_end")
 	case f.prefix && f.fromKey:
 		return "", nil, errPrefixFromKey
 	case f.keysOnly && f.countOnly:
-		return "", nil, badArgs("`--keys-only` and `--count-only` cannot be set at the same time, choose one")
+		return "", nil, cli.BadArgs("`--keys-only` and `--count-only` cannot be set at the same time, choose one")
 	}
 	if opts, err = consistencyOption(f.consistency); err != nil {
 		return "", nil, err
@@ -97,7 +98,7 @@ func consistencyOption(consistency string) ([]client.OpOption, error) {
 	case "s":
 		return []client.OpOption{client.WithSerializable()}, nil
 	}
-	return nil, exit(badFeature, fmt.Errorf("unknown consistency flag %q", consistency))
+	return nil, cli.Exit(cli.BadFeature, fmt.Errorf("unknown consistency flag %q", consistency))
 }
 
 func (f *getFlags) sort() (client.SortTarget, client.SortOrder, error) {
@@ -108,22 +109,22 @@ func (f *getFlags) sort() (client.SortTarget, client.SortOrder, error) {
 	}
 	order, known := orders[strings.ToUpper(f.order)]
 	if !known {
-		return 0, 0, exit(badFeature, fmt.Errorf("bad sort order %s", f.order))
+		return 0, 0, cli.Exit(cli.BadFeature, fmt.Errorf("bad sort order %s", f.order))
 	}
 	target, known := targets[strings.ToUpper(f.sortBy)]
 	if !known {
-		return 0, 0, exit(badFeature, fmt.Errorf("bad sort target %s", f.sortBy))
+		return 0, 0, cli.Exit(cli.BadFeature, fmt.Errorf("bad sort target %s", f.sortBy))
 	}
 	return target, order, nil
 }
 
-var errPrefixFromKey = badArgs("`--prefix` and `--from-key` cannot be set at the same time, choose one")
+var errPrefixFromKey = cli.BadArgs("`--prefix` and `--from-key` cannot be set at the same time, choose one")
 
 // keyInterval returns the options that widen the first argument to an interval of keys.
 func keyInterval(args []string, prefix, fromKey bool) ([]client.OpOption, error) {
 	switch {
 	case len(args) > 1 && (prefix || fromKey):
-		return nil, badArgs("too many arguments, only accept one argument when `--prefix` or `--from-key` is set")
+		return nil, cli.BadArgs("too many arguments, only accept one argument when `--prefix` or `--from-key` is set")
 	case len(args) > 1:
 		return []client.OpOption{client.WithRange(args[1])}, nil
 	case prefix:
@@ -146,7 +147,7 @@ func (a *app) getCommand() *cobra.Command {
 			"With --tree, <key> is an optional prefix, and the keys under it are printed as a tree. The keys are\n" +
 			"read in pages at a single revision, and folders deeper than --depth are only counted, so this scales\n" +
 			"to millions of keys.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"get greeting",
 			"get --prefix session/ --keys-only",
 			"get a z --limit=10 --sort-by=MODIFY --order=DESCEND",
@@ -170,10 +171,10 @@ func (a *app) getCommand() *cobra.Command {
 				return err
 			}
 			if f.countOnly && a.flags.writeOut != "fields" {
-				return badArgs("--count-only is only for `--write-out=fields`")
+				return cli.BadArgs("--count-only is only for `--write-out=fields`")
 			}
 			if f.printValueOnly && a.flags.writeOut != "simple" {
-				return badArgs("print-value-only is only for `--write-out=simple`")
+				return cli.BadArgs("print-value-only is only for `--write-out=simple`")
 			}
 			resp, err := a.read(f.stream, key, opts)
 			if err != nil {

@@ -14,6 +14,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/observe/probe"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/cli"
 )
 
 func (a *app) healthCommand(cluster *bool) *cobra.Command {
@@ -24,8 +25,8 @@ func (a *app) healthCommand(cluster *bool) *cobra.Command {
 			"An endpoint is healthy if the read succeeds and no alarm is active. Listing the alarms is a write, so a\n" +
 			"member with a stalled disk is unhealthy. \"permission denied\" counts as a successful read. The\n" +
 			"endpoints are checked in parallel. The exit code is 1 if any is unhealthy.",
-		Example: examples(a.Name, "endpoint health", "endpoint health --cluster --command-timeout=1s"),
-		Args:    ignoreArgs,
+		Example: cli.Examples(a.Name, "endpoint health", "endpoint health --cluster --command-timeout=1s"),
+		Args:    cli.IgnoreArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			t, err := a.target(cmd, cluster)
 			if err != nil {
@@ -37,7 +38,7 @@ func (a *app) healthCommand(cluster *bool) *cobra.Command {
 			}
 			for _, h := range list {
 				if h.Error != "" {
-					return exit(failure, errors.New("unhealthy cluster"))
+					return cli.Exit(cli.Failure, errors.New("unhealthy cluster"))
 				}
 			}
 			return nil

@@ -11,6 +11,7 @@ import (
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 )
 
@@ -31,19 +32,19 @@ func (a *app) grantCommand() *cobra.Command {
 		Long: "Create a lease that expires <ttl> seconds after its last renewal, and print its ID and TTL.\n\n" +
 			"The server may grant a longer TTL than requested. When the lease expires, its attached keys are\n" +
 			"deleted. Attach a key with `" + a.Name + " put --lease`.",
-		Example: examples(a.Name, "lease grant 60"),
+		Example: cli.Examples(a.Name, "lease grant 60"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return badArgs("lease grant command needs TTL argument")
+				return cli.BadArgs("lease grant command needs TTL argument")
 			}
 			ttl, err := strconv.ParseInt(args[0], 10, 64)
 			if err != nil {
-				return exit(badArguments, fmt.Errorf("bad TTL (%w)", err))
+				return cli.Exit(cli.BadArguments, fmt.Errorf("bad TTL (%w)", err))
 			}
 			return a.call(cmd, func(ctx context.Context, c *client.Client, out printer.Printer) error {
 				resp, err := c.Grant(ctx, ttl)
 				if err != nil {
-					return exit(failure, fmt.Errorf("failed to grant lease (%w)", requestError(err)))
+					return cli.Exit(cli.Failure, fmt.Errorf("failed to grant lease (%w)", requestError(err)))
 				}
 				return outputError(out.Grant(resp))
 			})
@@ -56,7 +57,7 @@ func (a *app) revokeCommand() *cobra.Command {
 		Use:               "revoke <leaseID>",
 		Short:             "Revoke a lease and delete its keys",
 		Long:              "Revoke a lease and delete the keys attached to it. <leaseID> is hexadecimal.",
-		Example:           examples(a.Name, "lease revoke 32695410dcc0ca06"),
+		Example:           cli.Examples(a.Name, "lease revoke 32695410dcc0ca06"),
 		ValidArgsFunction: a.completeLease(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := leaseArg(args, "lease revoke command needs 1 argument")
@@ -66,7 +67,7 @@ func (a *app) revokeCommand() *cobra.Command {
 			return a.call(cmd, func(ctx context.Context, c *client.Client, out printer.Printer) error {
 				resp, err := c.Revoke(ctx, id)
 				if err != nil {
-					return exit(failure, fmt.Errorf("failed to revoke lease (%w)", requestError(err)))
+					return cli.Exit(cli.Failure, fmt.Errorf("failed to revoke lease (%w)", requestError(err)))
 				}
 				return outputError(out.Revoke(id, resp))
 			})
@@ -80,7 +81,7 @@ func (a *app) timeToLiveCommand() *cobra.Command {
 		Use:   "timetolive <leaseID> [options]",
 		Short: "Show a lease's remaining TTL",
 		Long:  "Show a lease's granted and remaining TTL in seconds. <leaseID> is hexadecimal.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"lease timetolive 32695410dcc0ca06",
 			"lease timetolive 32695410dcc0ca06 --keys --write-out=json"),
 		ValidArgsFunction: a.completeLease(),
@@ -111,8 +112,8 @@ func (a *app) leasesCommand() *cobra.Command {
 		Use:     "list",
 		Short:   "List all leases",
 		Long:    "List the IDs of all leases. If the leader serves the request, they are sorted by expiration time.",
-		Example: examples(a.Name, "lease list", "lease list --write-out=json"),
-		Args:    ignoreArgs,
+		Example: cli.Examples(a.Name, "lease list", "lease list --write-out=json"),
+		Args:    cli.IgnoreArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.call(cmd, func(ctx context.Context, c *client.Client, out printer.Printer) error {
 				resp, err := c.Leases(ctx)
@@ -133,7 +134,7 @@ func (a *app) keepAliveCommand() *cobra.Command {
 		Long: "Renew a lease every third of its TTL until interrupted, and print each renewal. <leaseID> is\n" +
 			"hexadecimal.\n\n" +
 			"The exit code is 1 if the lease expires or is revoked.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"lease keep-alive 32695410dcc0ca06",
 			"lease keep-alive --once 32695410dcc0ca06"),
 		ValidArgsFunction: a.completeLease(),
@@ -177,30 +178,30 @@ func (a *app) keepAlive(c *client.Client, id client.LeaseID, out printer.Printer
 		if errors.Is(err, rpctypes.ErrLeaseNotFound) {
 			break
 		} else if err != nil {
-			return exit(failure, requestError(err))
+			return cli.Exit(cli.Failure, requestError(err))
 		}
 	}
 	if a.flags.writeOut != "simple" {
-		return exit(failure, fmt.Errorf("lease %016x expired or revoked", int64(id)))
+		return cli.Exit(cli.Failure, fmt.Errorf("lease %016x expired or revoked", int64(id)))
 	}
 	plain.Fprintf(a.Stdout, "lease %016x expired or revoked.\n", int64(id))
-	return exit(failure, nil)
+	return cli.Exit(cli.Failure, nil)
 }
 
 // leaseArg parses a lease ID, which must be the only argument.
 func leaseArg(args []string, usage string) (client.LeaseID, error) {
 	if len(args) != 1 {
-		return client.NoLease, badArgs(usage)
+		return client.NoLease, cli.BadArgs(usage)
 	}
 	id, err := strconv.ParseInt(hexDigits(args[0]), 16, 64)
 	if err != nil {
-		return client.NoLease, exit(badArguments, fmt.Errorf("bad lease ID arg (%w), expecting ID in Hex", err))
+		return client.NoLease, cli.Exit(cli.BadArguments, fmt.Errorf("bad lease ID arg (%w), expecting ID in Hex", err))
 	}
 	return client.LeaseID(id), nil
 }
 
 // leaseFailed attaches etcdctl's exit code to the error of a failed lease query or keep-alive.
-func leaseFailed(err error) error { return exit(badConnection, requestError(err)) }
+func leaseFailed(err error) error { return cli.Exit(cli.BadConnection, requestError(err)) }
 
 // call runs request with the printer and a new client. The context expires after --command-timeout.
 func (a *app) call(cmd *cobra.Command, request func(context.Context, *client.Client, printer.Printer) error) error {

@@ -12,6 +12,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/client/concurrency"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 )
 
@@ -28,13 +29,13 @@ func (a *app) lockCommand() *cobra.Command {
 			"The command's environment has ETCD_LOCK_KEY and ETCD_LOCK_REV. ETCD_LOCK_REV increases with each\n" +
 			"lock holder. Send it to external systems as a fencing token, so that they can reject writes from a\n" +
 			"previous holder.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"lock backup",
 			"lock backup -- ./backup.sh --full",
 			"lock --ttl=60 backup ./backup.sh"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return badArgs("lock takes a lock name argument and an optional command to execute")
+				return cli.BadArgs("lock takes a lock name argument and an optional command to execute")
 			}
 			return a.inSession(cmd, func(ctx context.Context, s *concurrency.Session, out printer.Printer) error {
 				return a.lock(ctx, s, out, args[0], args[1:])
@@ -64,7 +65,7 @@ func (a *app) lock(ctx context.Context, s *concurrency.Session, out printer.Prin
 		return failed(err)
 	}
 	if len(resp.Kvs) == 0 {
-		return exit(failure, errors.New("lock lost on init"))
+		return cli.Exit(cli.Failure, errors.New("lock lost on init"))
 	}
 	if err := out.Range(resp); err != nil {
 		return outputError(err)
@@ -73,7 +74,7 @@ func (a *app) lock(ctx context.Context, s *concurrency.Session, out printer.Prin
 	case <-ctx.Done():
 		return nil
 	case <-s.Done():
-		return exit(failure, errors.New("session expired"))
+		return cli.Exit(cli.Failure, errors.New("session expired"))
 	}
 }
 
@@ -110,13 +111,13 @@ func (a *app) runWithLock(command []string, s *concurrency.Session, m *concurren
 	var ended *exec.ExitError
 	switch {
 	case lost && err == nil:
-		return exit(failure, nil)
+		return cli.Exit(cli.Failure, nil)
 	case err == nil:
 		return nil
 	case errors.As(err, &ended):
-		return exit(exitCode(ended.ExitCode()), err)
+		return cli.Exit(cli.Code(ended.ExitCode()), err)
 	default:
-		return exit(failure, err)
+		return cli.Exit(cli.Failure, err)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/operate/admin"
 	"quoin.dev/ctl/internal/term"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 )
 
@@ -21,11 +22,11 @@ func (a *app) memberAcknowledgeCommand() *cobra.Command {
 			"finding in `" + a.Name + " status` and the alert QuoinOutvoted. The member may then delete its old files, so first\n" +
 			"check with `" + a.Name + " member diff` that the majority was right.\n\n" +
 			"The member must be running. With authentication enabled, the command requires the root role.",
-		Example:           examples(a.Name, "member acknowledge node2"),
+		Example:           cli.Examples(a.Name, "member acknowledge node2"),
 		ValidArgsFunction: a.completeMember(anyMember),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return badArgs("member acknowledge takes the name or ID of one member")
+				return cli.BadArgs("member acknowledge takes the name or ID of one member")
 			}
 			return a.runbook(cmd, runbookFlags{}, func(ctx context.Context, cluster *admin.Cluster, _ *term.Runner) error {
 				return a.acknowledge(ctx, cluster, args[0])

@@ -9,6 +9,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/operate/replace"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 )
 
@@ -24,7 +25,7 @@ func (a *app) memberAddCommand() *cobra.Command {
 			"to add it with --learner and promote it once it has caught up, because a learner does not affect the\n" +
 			"quorum.\n\n" +
 			"Add one member at a time. To replace a member, use `" + a.Name + " member replace`.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"member add m4 --learner --peer-urls=https://10.0.0.4:2380",
 			"member add m4 --peer-urls=https://10.0.0.4:2380,https://m4.example.com:2380"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -55,7 +56,7 @@ func (a *app) memberAddCommand() *cobra.Command {
 func parseMemberAddArgs(args []string, peerURLs string) (urls []string, err error) {
 	switch {
 	case len(args) == 0:
-		return nil, badArgs("member name not provided")
+		return nil, cli.BadArgs("member name not provided")
 	case len(args) > 1:
 		text := "too many arguments"
 		for _, arg := range args[1:] {
@@ -63,7 +64,7 @@ func parseMemberAddArgs(args []string, peerURLs string) (urls []string, err erro
 				text += ", did you mean --peer-urls=" + arg
 			}
 		}
-		return nil, badArgs(text)
+		return nil, cli.BadArgs(text)
 	}
 	return peerURLList(peerURLs)
 }
@@ -71,7 +72,7 @@ func parseMemberAddArgs(args []string, peerURLs string) (urls []string, err erro
 func peerURLList(flag string) ([]string, error) {
 	urls := splitList(flag)
 	if len(urls) == 0 {
-		return nil, badArgs("member peer urls not provided")
+		return nil, cli.BadArgs("member peer urls not provided")
 	}
 	return urls, nil
 }
@@ -86,7 +87,7 @@ func (a *app) memberRemoveCommand() *cobra.Command {
 			"To replace a member, use `" + a.Name + " member replace`. One that only lost its data need not be removed: start\n" +
 			"it with the same settings and an empty data directory. It rejoins automatically, unless --auto-rejoin\n" +
 			"is false or a voting member runs etcd or an older quoin.",
-		Example:           examples(a.Name, "member remove node3", "member remove 8211f1d0f64f3269"),
+		Example:           cli.Examples(a.Name, "member remove node3", "member remove 8211f1d0f64f3269"),
 		ValidArgsFunction: a.completeMember(anyMember),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			member, err := memberArg(args)
@@ -114,7 +115,7 @@ func (a *app) memberUpdateCommand() *cobra.Command {
 		Long: "Change the peer URLs that other members use to reach a member.\n\n" +
 			a.memberArgHelp("<memberID>") + "\n\n" +
 			"If the member does not listen on the new URLs yet, change its --listen-peer-urls and restart it.",
-		Example:           examples(a.Name, "member update node3 --peer-urls=https://10.0.0.9:2380"),
+		Example:           cli.Examples(a.Name, "member update node3 --peer-urls=https://10.0.0.9:2380"),
 		ValidArgsFunction: a.completeMember(anyMember),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			member, err := memberArg(args)
@@ -123,7 +124,7 @@ func (a *app) memberUpdateCommand() *cobra.Command {
 			}
 			urls, err := peerURLList(peerURLs)
 			if err != nil && member.notID != nil && a.Name == etcdctlName {
-				return exit(badArguments, member.notID) // etcdctl checks the ID first
+				return cli.Exit(cli.BadArguments, member.notID) // etcdctl checks the ID first
 			} else if err != nil {
 				return err
 			}
@@ -150,7 +151,7 @@ func (a *app) memberPromoteCommand() *cobra.Command {
 		Long: "Promote a learner to a voting member.\n\n" +
 			a.memberArgHelp("<memberID>") + "\n\n" +
 			"The command fails until the learner has caught up with the leader. If it fails, retry later.",
-		Example:           examples(a.Name, "member promote node4", "member promote 8211f1d0f64f3269"),
+		Example:           cli.Examples(a.Name, "member promote node4", "member promote 8211f1d0f64f3269"),
 		ValidArgsFunction: a.completeMember(isLearner),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			member, err := memberArg(args)

@@ -22,6 +22,7 @@ import (
 	"quoin.dev/client/pages"
 	"quoin.dev/ctl/internal/keys"
 	"quoin.dev/ctl/internal/operate/scratch"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 )
 
@@ -45,12 +46,12 @@ func (a *app) memberDiffCommand() *cobra.Command {
 			"Run it on the host that has the files. It changes nothing. It needs quoinutl, permission to read all keys, and\n" +
 			"space in TMPDIR for a copy of the database.\n\n" +
 			"The exit code is 0 if no difference was found, 1 if any was, and 2 on an error.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"member diff /var/lib/etcd/member/damaged/20270102T150405.000000000Z-outvoted --values",
 			"member diff /var/lib/etcd --endpoints=10.0.0.2:2379 --write-out=json"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 || args[0] == "" {
-				return exit(exitTrouble, errors.New("member diff takes one argument, the directory with the member's files"))
+				return cli.Exit(exitTrouble, errors.New("member diff takes one argument, the directory with the member's files"))
 			}
 			return diffResult(a.memberDiff(cmd, args[0], f))
 		},
@@ -150,7 +151,7 @@ func (a *app) nearestRevision(c *client.Client, wanted int64, clusterID uint64) 
 		return 0, requestError(err)
 	}
 	if id := head.Header.GetClusterId(); clusterID != 0 && id != clusterID {
-		warn(a.Stderr, "the files belong to cluster %x, but the endpoints to cluster %x", clusterID, id)
+		cli.PrintWarning(a.Stderr, "the files belong to cluster %x, but the endpoints to cluster %x", clusterID, id)
 	}
 	revision := min(wanted, head.Header.GetRevision())
 	if _, err := get(revision); errors.Is(err, rpctypes.ErrCompacted) {

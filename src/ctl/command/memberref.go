@@ -8,6 +8,7 @@ import (
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/operate/admin"
+	"quoin.dev/pkg/cli"
 )
 
 // memberRef is an argument that is a member's ID or name.
@@ -25,7 +26,7 @@ func newMemberRef(text string) memberRef {
 // memberArg returns the member that the only argument refers to.
 func memberArg(args []string) (memberRef, error) {
 	if len(args) != 1 {
-		return memberRef{}, badArgs("member ID is not provided")
+		return memberRef{}, cli.BadArgs("member ID is not provided")
 	}
 	ref := newMemberRef(args[0])
 	if ref.notID != nil {
@@ -51,7 +52,7 @@ func (a *app) withMember(ctx context.Context, c *client.Client, ref memberRef, d
 	list, err := c.MemberList(ctx)
 	switch named := admin.Match(list.GetMembers(), ref.text); {
 	case len(named) > 1:
-		return exit(badArguments, admin.Ambiguous(named))
+		return cli.Exit(cli.BadArguments, admin.Ambiguous(named))
 	case len(named) == 1 && (asID == nil || named[0].ID != ref.id):
 		return do(named[0].ID)
 	case asID != nil:
@@ -59,7 +60,7 @@ func (a *app) withMember(ctx context.Context, c *client.Client, ref memberRef, d
 	case err != nil:
 		return failed(err)
 	case a.Name == etcdctlName: // scripts may match the message
-		return exit(badArguments, ref.notID)
+		return cli.Exit(cli.BadArguments, ref.notID)
 	}
-	return badArgs(admin.NoMatch(list.Members, ref.text))
+	return cli.BadArgs(admin.NoMatch(list.Members, ref.text))
 }

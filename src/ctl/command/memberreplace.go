@@ -13,6 +13,7 @@ import (
 	"quoin.dev/ctl/internal/operate/admin"
 	"quoin.dev/ctl/internal/operate/replace"
 	"quoin.dev/ctl/internal/term"
+	"quoin.dev/pkg/cli"
 )
 
 func (a *app) memberReplaceCommand() *cobra.Command {
@@ -33,7 +34,7 @@ func (a *app) memberReplaceCommand() *cobra.Command {
 			"removed, give --peer-urls.\n\n" + runbookHelp + "\n\n" +
 			"An unfinished replacement is recorded in $XDG_STATE_HOME/quoinctl, or ~/.local/state/quoinctl. To continue on\n" +
 			"another machine, give --peer-urls.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"member replace node2 --dry-run",
 			"member replace node2",
 			"member replace node2 --peer-urls=https://10.0.0.4:2380",
@@ -41,16 +42,16 @@ func (a *app) memberReplaceCommand() *cobra.Command {
 		ValidArgsFunction: a.completeMember(anyMember),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if len(args) != 1 || strings.TrimSpace(args[0]) == "" {
-				return badArgs("member replace takes the name or ID of one member; give new URLs with --peer-urls")
+				return cli.BadArgs("member replace takes the name or ID of one member; give new URLs with --peer-urls")
 			}
 			if strings.ContainsAny(o.Name, "=,") || strings.ContainsFunc(o.Name, unicode.IsSpace) {
-				return badArgs("--name must not contain spaces, = or commas")
+				return cli.BadArgs("--name must not contain spaces, = or commas")
 			}
 			if o.PeerURLs, err = replace.ParseURLs(splitList(peerURLs)); err != nil {
-				return exit(badArguments, fmt.Errorf("--peer-urls: %w", err))
+				return cli.Exit(cli.BadArguments, fmt.Errorf("--peer-urls: %w", err))
 			}
 			if o.ClientURLs, err = replace.ParseURLs(splitList(clientURLs)); err != nil {
-				return exit(badArguments, fmt.Errorf("--client-urls: %w", err))
+				return cli.Exit(cli.BadArguments, fmt.Errorf("--client-urls: %w", err))
 			}
 			o.Member, o.JournalDir = strings.TrimSpace(args[0]), a.stateDir()
 			return a.runbook(cmd, f, func(ctx context.Context, cluster *admin.Cluster, runner *term.Runner) error {

@@ -17,6 +17,7 @@ import (
 	"quoin.dev/ctl/internal/operate/migrate"
 	"quoin.dev/ctl/internal/operate/scratch"
 	"quoin.dev/ctl/internal/term"
+	"quoin.dev/pkg/cli"
 )
 
 // minRehearsalTimeout allows for a page of large values or a long list of leases from a busy member.
@@ -29,7 +30,7 @@ func (a *app) migrateCommand() *cobra.Command {
 		Short:   "Rehearse and finalize a migration from etcd",
 		Long:    "Rehearse and finalize a migration from etcd to quoin.",
 	}
-	cmd.AddCommand(notInEtcd(a.migrateRehearseCommand()), notInEtcd(a.migrateFinalizeCommand()))
+	cmd.AddCommand(cli.NotInEtcd(a.migrateRehearseCommand()), cli.NotInEtcd(a.migrateFinalizeCommand()))
 	return cmd
 }
 
@@ -46,7 +47,7 @@ func (a *app) migrateRehearseCommand() *cobra.Command {
 			"memory as a member. With authentication enabled, it requires the root role. Other users cannot read the copy, and it\n" +
 			"is deleted at the end.\n\n" +
 			"The exit code is 0 only if the migration can start.",
-		Example: examples(a.Name, "migrate rehearse", "migrate rehearse --scratch-dir=/srv --write-out=json"),
+		Example: cli.Examples(a.Name, "migrate rehearse", "migrate rehearse --scratch-dir=/srv --write-out=json"),
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			defer a.surviveTerminal()()
@@ -101,7 +102,7 @@ func (a *app) migrateFinalizeCommand() *cobra.Command {
 		Long: "A cluster that came from etcd 3.4 or 3.5, or from 3.6 with --hold-cluster-version, keeps its version so that the old\n" +
 			"etcd still starts on its data. This command raises the version, which ends that. All members must be up, and none\n" +
 			"may run the old etcd. A cluster that is already finalized stays unchanged.\n\n" + runbookHelp,
-		Example: examples(a.Name, "migrate finalize --dry-run", "migrate finalize", "migrate finalize --yes --write-out=json"),
+		Example: cli.Examples(a.Name, "migrate finalize --dry-run", "migrate finalize", "migrate finalize --yes --write-out=json"),
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return runbookWithResult(a, cmd, f, func(ctx context.Context, cluster *admin.Cluster, r *term.Runner) (*migrate.Finalization, error) {

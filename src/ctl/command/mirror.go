@@ -12,6 +12,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/client/mirror"
 	"quoin.dev/ctl/internal/term"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 )
 
@@ -63,17 +64,17 @@ func (a *app) makeMirrorCommand() *cobra.Command {
 			"On a slow link to the destination, raise --keepalive-timeout to cover sending one transaction.\n\n" +
 			"Keys that exist only in the destination are not deleted. Leases are not copied, but when a lease\n" +
 			"expires in the source, its keys are deleted in the destination too.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"make-mirror 10.1.0.1:2379",
 			"make-mirror --prefix=app/ --dest-prefix=copy/app/ 10.1.0.1:2379",
 			"make-mirror --rev=4711 10.1.0.1:2379",
 			"make-mirror --dest-cacert=ca.pem --dest-user=backup https://10.1.0.1:2379"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return badArgs("make-mirror takes one destination argument")
+				return cli.BadArgs("make-mirror takes one destination argument")
 			}
 			if f.destPrefix != "" && f.noDestPrefix {
-				return badArgs("`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one")
+				return cli.BadArgs("`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one")
 			}
 			if _, err := a.setup(cmd, false); err != nil {
 				return err
@@ -116,7 +117,7 @@ func (a *app) makeMirror(f mirrorFlags, destination string) error {
 	if err := m.Run(ctx); err != nil {
 		return failed(err)
 	}
-	return exit(failure, errors.New("mirroring stopped"))
+	return cli.Exit(cli.Failure, errors.New("mirroring stopped"))
 }
 
 func (a *app) printCopied(ctx context.Context, m *mirror.Mirror) {
@@ -144,7 +145,7 @@ func (a *app) destinationConfig(f mirrorFlags, destination string) (cfg client.C
 	cfg = a.commonConfig()
 	cfg.Endpoints = splitList(destination)
 	if err = f.dest.configureTLS(&cfg); err != nil {
-		return cfg, exit(badArguments, err)
+		return cfg, cli.Exit(cli.BadArguments, err)
 	}
 	cfg.Username, cfg.Password, err = a.splitUser(f.destUser, f.destPassword, "Destination Password: ")
 	return cfg, err

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/client"
+	"quoin.dev/pkg/cli"
 )
 
 func (a *app) moveLeaderCommand() *cobra.Command {
@@ -16,12 +17,12 @@ func (a *app) moveLeaderCommand() *cobra.Command {
 		Long: "Transfer leadership to another voting member.\n\n" +
 			a.memberArgHelp("<transferee-member-id>") + "\n\n" +
 			"--endpoints must include the current leader. If you do not know which member that is, list them all.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"move-leader node2 --endpoints=10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379"),
 		ValidArgsFunction: a.completeMember(isVoter),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return badArgs("move-leader command needs 1 argument")
+				return cli.BadArgs("move-leader command needs 1 argument")
 			}
 			all := false
 			t, err := a.target(cmd, &all)
@@ -40,7 +41,7 @@ func (t *target) moveLeader(member memberRef) error {
 	case err != nil:
 		return failed(err)
 	default:
-		return exit(badArguments, fmt.Errorf("no leader endpoint given at %v", t.endpoints))
+		return cli.Exit(cli.BadArguments, fmt.Errorf("no leader endpoint given at %v", t.endpoints))
 	}
 	c, err := dial(t.configFor(at))
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/plain"
 )
@@ -35,7 +36,7 @@ func (f *putFlags) op(args []string, stdin io.Reader, stderr io.Writer) (client.
 		return client.Op{}, errPutArgs
 	}
 	if f.ignoreValue && len(args) > 1 {
-		return client.Op{}, badArgs("put command needs only 1 argument when 'ignore-value' is set")
+		return client.Op{}, cli.BadArgs("put command needs only 1 argument when 'ignore-value' is set")
 	}
 	args = atMost(2, args, stderr)
 	var value string
@@ -47,7 +48,7 @@ func (f *putFlags) op(args []string, stdin io.Reader, stderr io.Writer) (client.
 	}
 	lease, err := strconv.ParseInt(hexDigits(f.lease), 16, 64)
 	if err != nil {
-		return client.Op{}, exit(badArguments, fmt.Errorf("bad lease ID (%w), expecting ID in Hex", err))
+		return client.Op{}, cli.Exit(cli.BadArguments, fmt.Errorf("bad lease ID (%w), expecting ID in Hex", err))
 	}
 	var opts []client.OpOption
 	if lease != 0 {
@@ -65,7 +66,7 @@ func (f *putFlags) op(args []string, stdin io.Reader, stderr io.Writer) (client.
 	return client.OpPut(args[0], value, opts...), nil
 }
 
-var errPutArgs = badArgs("put command needs 1 argument and input from stdin or 2 arguments")
+var errPutArgs = cli.BadArgs("put command needs 1 argument and input from stdin or 2 arguments")
 
 // argOrStdin returns the first argument, or else all of stdin. An empty argument is a valid value. An empty stdin is an error,
 // since it suggests that the script that feeds the pipe failed.
@@ -75,7 +76,7 @@ func argOrStdin(args []string, stdin io.Reader, stderr io.Writer) (string, error
 	}
 	b, err := io.ReadAll(stdin)
 	if err != nil {
-		return "", exit(ioFailure, fmt.Errorf("failed to read the value from stdin: %w", err))
+		return "", cli.Exit(cli.IOFailure, fmt.Errorf("failed to read the value from stdin: %w", err))
 	}
 	if input.HasByteOrderMark(b) {
 		plain.Fprintln(stderr, "Warning: the value starts with a byte-order mark and is stored unchanged. If clients expect "+
@@ -96,7 +97,7 @@ func (a *app) putCommand() *cobra.Command {
 		Long: "Set the value of a key.\n\n" +
 			"If <value> is omitted, it is read from stdin. If the key or value starts with a dash, put -- before\n" +
 			"the arguments.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"put greeting hello",
 			"put config < config.yaml",
 			"put --prev-kv greeting 'good morning'",

@@ -8,6 +8,7 @@ import (
 	"quoin.dev/ctl/internal/operate/admin"
 	"quoin.dev/ctl/internal/operate/reclaim"
 	"quoin.dev/ctl/internal/term"
+	"quoin.dev/pkg/cli"
 )
 
 func (a *app) reclaimCommand() *cobra.Command {
@@ -24,11 +25,11 @@ func (a *app) reclaimCommand() *cobra.Command {
 			"It needs a quorum, and skips members that are down. --command-timeout does not limit steps 1 and 2.\n" +
 			"If the remaining data still fills the quota, the alarm stays, and the command says what else to do.\n" +
 			"The exit code is then 1, as it is if a member fails to defragment.\n\n" + runbookHelp,
-		Example: examples(a.Name, "reclaim --dry-run", "reclaim", "reclaim --keep-revisions=10000 --yes"),
+		Example: cli.Examples(a.Name, "reclaim --dry-run", "reclaim", "reclaim --keep-revisions=10000 --yes"),
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if keep < 0 {
-				return badArgs("--keep-revisions must not be negative")
+				return cli.BadArgs("--keep-revisions must not be negative")
 			}
 			return a.runbook(cmd, f, func(ctx context.Context, cluster *admin.Cluster, runner *term.Runner) error {
 				return reclaim.Run(ctx, cluster, runner, keep)

@@ -8,6 +8,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/cli"
 )
 
 func (a *app) roleCommand() *cobra.Command {
@@ -27,10 +28,10 @@ func (a *app) roleAddCommand() *cobra.Command {
 		Use:     "add <role name>",
 		Short:   "Add a role",
 		Long:    "Add a role with no permissions. The root role is special: it always has full access.",
-		Example: examples(a.Name, "role add readers"),
+		Example: cli.Examples(a.Name, "role add readers"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return badArgs("role add command requires role name as its argument")
+				return cli.BadArgs("role add command requires role name as its argument")
 			}
 			return changeAuth(a, cmd, fmt.Sprintf("Role %s created", args[0]),
 				func(ctx context.Context, c *client.Client) (*client.AuthRoleAddResponse, error) {
@@ -45,11 +46,11 @@ func (a *app) roleDeleteCommand() *cobra.Command {
 		Use:               "delete <role name>",
 		Short:             "Delete a role",
 		Long:              "Delete a role and revoke it from all users.",
-		Example:           examples(a.Name, "role delete readers"),
+		Example:           cli.Examples(a.Name, "role delete readers"),
 		ValidArgsFunction: a.complete(suggestRoles),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return badArgs("role delete command requires role name as its argument")
+				return cli.BadArgs("role delete command requires role name as its argument")
 			}
 			return changeAuth(a, cmd, fmt.Sprintf("Role %s deleted", args[0]),
 				func(ctx context.Context, c *client.Client) (*client.AuthRoleDeleteResponse, error) {
@@ -65,11 +66,11 @@ func (a *app) roleGetCommand() *cobra.Command {
 		Short: "Show a role's permissions",
 		Long: "Show a role's permissions. A range [a, b) includes a but not b.\n\n" +
 			"Users can view their own roles. Viewing another role requires the root role.",
-		Example:           examples(a.Name, "role get readers", "role get readers --write-out=json"),
+		Example:           cli.Examples(a.Name, "role get readers", "role get readers --write-out=json"),
 		ValidArgsFunction: a.complete(suggestRoles),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return badArgs("role get command requires role name as its argument")
+				return cli.BadArgs("role get command requires role name as its argument")
 			}
 			return a.call(cmd, func(ctx context.Context, c *client.Client, out printer.Printer) error {
 				return printRole(ctx, c, out, args[0])
@@ -90,10 +91,10 @@ func (a *app) roleListCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
 		Short:   "List all roles",
-		Example: examples(a.Name, "role list"),
+		Example: cli.Examples(a.Name, "role list"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 0 {
-				return badArgs("role list command requires no arguments")
+				return cli.BadArgs("role list command requires no arguments")
 			}
 			return exchange(a, cmd, (*client.Client).RoleList, printer.Printer.RoleList)
 		},

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/client"
+	"quoin.dev/pkg/cli"
 )
 
 // permissionFlags holds --prefix and --from-key, which extend a permission's key to a range.
@@ -22,11 +23,11 @@ func (p *permissionFlags) interval(args []string) (key, end string, err error) {
 	key = args[0]
 	switch {
 	case len(args) > 1 && p.prefix:
-		return "", "", badArgs("unexpected endkey argument with --prefix flag")
+		return "", "", cli.BadArgs("unexpected endkey argument with --prefix flag")
 	case len(args) > 1 && p.fromKey:
-		return "", "", badArgs("unexpected endkey argument with --from-key flag")
+		return "", "", cli.BadArgs("unexpected endkey argument with --from-key flag")
 	case p.prefix && p.fromKey:
-		return "", "", badArgs("--from-key and --prefix flags are mutually exclusive")
+		return "", "", cli.BadArgs("--from-key and --prefix flags are mutually exclusive")
 	case p.fromKey, p.prefix && key == "":
 		end = "\x00"
 	case p.prefix:
@@ -50,18 +51,18 @@ func (a *app) roleGrantCommand() *cobra.Command {
 			"Read access also covers watches, transaction conditions and --prev-kv. Write access also covers\n" +
 			"deletes. A user has the permissions of all their roles. A new permission replaces the role's\n" +
 			"existing one for the same key or range.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"role grant-permission readers read jobs/ --prefix",
 			"role grant-permission workers readwrite a d",
 			"role grant-permission auditors read '' --from-key"),
 		ValidArgsFunction: a.complete(suggestRoles),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args = atMost(4, args, a.Stderr); len(args) < 3 {
-				return badArgs("role grant command requires role name, permission type, and key [endkey] as its argument")
+				return cli.BadArgs("role grant command requires role name, permission type, and key [endkey] as its argument")
 			}
 			access, err := client.StrToPermissionType(args[1])
 			if err != nil {
-				return exit(badArguments, err)
+				return cli.Exit(cli.BadArguments, err)
 			}
 			key, end, err := p.interval(args[2:])
 			if err != nil {
@@ -84,13 +85,13 @@ func (a *app) roleRevokeCommand() *cobra.Command {
 		Short: "Revoke a permission from a role",
 		Long: "Revoke a permission from a role. The key or range must exactly match one that was granted. Run\n" +
 			"`" + a.Name + " role get` to list the role's permissions.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"role revoke-permission readers jobs/ --prefix",
 			"role revoke-permission workers a d"),
 		ValidArgsFunction: a.complete(suggestRoles),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args = atMost(3, args, a.Stderr); len(args) < 2 {
-				return badArgs("role revoke-permission command requires role name and key [endkey] as its argument")
+				return cli.BadArgs("role revoke-permission command requires role name and key [endkey] as its argument")
 			}
 			key, end, err := p.interval(args[1:])
 			if err != nil {

@@ -3,6 +3,9 @@ package command
 import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"quoin.dev/api/version"
+	"quoin.dev/pkg/cli"
 )
 
 // The command groups in the help text. cobra rejects an empty group, so add a group together with its first command.
@@ -28,8 +31,6 @@ func (a *app) rootCommand() *cobra.Command {
 			"Run `" + a.Name + " options` to list the global flags. Each can also be set with an environment variable\n" +
 			"ETCDCTL_<NAME>, such as ETCDCTL_ENDPOINTS.",
 		SuggestFor:        []string{"etcdctl", "quoinctl"},
-		SilenceErrors:     true,
-		SilenceUsage:      true,
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 		PersistentPreRunE: func(cmd *cobra.Command, args []string) error { return a.checkDashes(cmd.Name(), cmd.Flags(), args) },
 	}
@@ -40,8 +41,7 @@ func (a *app) rootCommand() *cobra.Command {
 		&cobra.Group{ID: groupAuth, Title: "Authentication commands"},
 		&cobra.Group{ID: groupUtility, Title: "Utility commands"},
 	)
-	root.SetHelpCommand(a.helpCommand())
-	root.SetFlagErrorFunc(a.flagError)
+	root.SetHelpCommand(utility(cli.HelpCommand(a.Name, "endpoint status")))
 
 	// The global flags are hidden because they would clutter every command's usage text. `options` lists them.
 	a.flags.register(root.PersistentFlags())
@@ -54,23 +54,16 @@ func (a *app) rootCommand() *cobra.Command {
 		"Use \"" + a.Name + " options\" for a list of global flags.\n")
 
 	root.AddCommand(
-		a.putCommand(), a.getCommand(), a.delCommand(), a.txnCommand(), a.compactionCommand(), notInEtcd(a.diffCommand()),
+		a.putCommand(), a.getCommand(), a.delCommand(), a.txnCommand(), a.compactionCommand(), cli.NotInEtcd(a.diffCommand()),
 		a.watchCommand(), a.leaseCommand(), a.lockCommand(), a.electCommand(),
-		notInEtcd(a.clusterStatusCommand()), notInEtcd(a.topCommand()), a.endpointCommand(), a.memberCommand(), a.moveLeaderCommand(),
-		a.alarmCommand(), a.defragCommand(), notInEtcd(a.reclaimCommand()), a.snapshotCommand(), a.downgradeCommand(), notInEtcd(a.migrateCommand()),
+		cli.NotInEtcd(a.clusterStatusCommand()), cli.NotInEtcd(a.topCommand()),
+		a.endpointCommand(), a.memberCommand(), a.moveLeaderCommand(),
+		a.alarmCommand(), a.defragCommand(), cli.NotInEtcd(a.reclaimCommand()), a.snapshotCommand(), a.downgradeCommand(),
+		cli.NotInEtcd(a.migrateCommand()),
 		a.authCommand(), a.userCommand(), a.roleCommand(),
-		a.makeMirrorCommand(), a.checkCommand(), notInEtcd(a.consoleCommand()), notInEtcd(a.debugCommand()),
-		a.versionCommand(), a.completionCommand(), a.optionsCommand(),
+		a.makeMirrorCommand(), a.checkCommand(), cli.NotInEtcd(a.consoleCommand()), cli.NotInEtcd(a.debugCommand()),
+		utility(cli.VersionCommand(a.Name, etcdctlName, version.API, version.Product)),
+		utility(cli.CompletionCommand(a.Name)), a.optionsCommand(),
 	)
 	return root
-}
-
-// notInEtcdMark ends the description of each command and flag that etcdctl lacks.
-const notInEtcdMark = " (Not in etcd)"
-
-// notInEtcd marks cmd as a command that etcdctl lacks.
-func notInEtcd(cmd *cobra.Command) *cobra.Command {
-	cmd.Short += notInEtcdMark
-	cmd.Long += "\n\nNot in etcd."
-	return cmd
 }

@@ -5,19 +5,15 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"io"
 	"os"
 	"os/signal"
 	"syscall"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"quoin.dev/client"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/human"
-	"quoin.dev/pkg/plain"
 )
 
 // Process holds the arguments, environment and I/O of a run, so that tests can substitute them.
@@ -75,41 +71,16 @@ func Run(ctx context.Context, p Process) int {
 	out := &human.ErrWriter{To: p.Stdout}
 	a := &app{Process: p, ctx: ctx, text: newTextReader(p.Stdin), rawStdout: p.Stdout}
 	a.Stdout = out
-	if cmd, err := a.checkSubcommand((&app{Process: p}).rootCommand(), p.Args); err != nil {
-		if err = a.runMoved(cmd, err); err == nil {
-			return int(success)
-		}
-		return int(a.report(cmd, err))
+	program := cli.Program{
+		Stdout: out, Stderr: p.Stderr,
+		UsageCode: cli.Failure, OutputCode: cli.IOFailure,
+		PrintUsage:             true,
+		AllowMissingSubcommand: p.Name == etcdctlName,
+		Explain:                func(err error) string { return a.explain(err) },
 	}
 	root := a.rootCommand()
 	wrapFlags(root)
-	root.SetArgs(p.Args)
 	root.SetIn(p.Stdin)
-	root.SetOut(out)
-	root.SetErr(p.Stderr)
-	cmd, err := root.ExecuteC()
-	if lost := out.Err(); err == nil && lost != nil { // many commands do not check their last write for errors
-		err = exit(ioFailure, fmt.Errorf("failed to write the output: %w", lost))
-	}
-	if err == nil {
-		return int(success)
-	}
-	return int(a.report(cmd, err))
-}
-
-// report prints err and returns the exit code. It adds the usage text after a flag error, but not if the command ran.
-func (a *app) report(cmd *cobra.Command, err error) exitCode {
-	if exit, ok := errors.AsType[*exitError](err); ok {
-		if exit.err != nil {
-			plain.Fprintf(a.Stderr, "Error: %s\n", a.explain(exit.err))
-		}
-		return exit.code
-	}
-	plain.Fprintf(a.Stderr, "Error: %s\n", plain.Block(err.Error())) // about the command line; it may list suggestions
-	if _, ok := errors.AsType[*usageError](err); ok {
-		plain.Fprintf(a.Stderr, "%s\n", plain.Block(cmd.UsageString()))
-	} else {
-		plain.Fprintf(a.Stderr, "Run '%s --help' for usage.\n", cmd.CommandPath())
-	}
-	return failure
+	cmd, err := program.Execute(ctx, root, p.Args)
+	return program.Report(cmd, a.handleMoved(cmd, err))
 }

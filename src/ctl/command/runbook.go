@@ -12,6 +12,7 @@ import (
 	"quoin.dev/ctl/internal/operate/admin"
 	"quoin.dev/ctl/internal/term"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 )
 
@@ -75,7 +76,7 @@ func (a *app) withRunner(cmd *cobra.Command, f runbookFlags, out io.Writer, run 
 		return err
 	}
 	if !slices.ContainsFunc(cfg.Endpoints, func(ep string) bool { return strings.TrimSpace(ep) != "" }) {
-		return exit(badConnection, errNoEndpoints)
+		return cli.Exit(cli.BadConnection, errNoEndpoints)
 	}
 	ctx, stop := a.Interruptible(a.ctx)
 	defer stop()
@@ -90,7 +91,7 @@ func (a *app) withRunner(cmd *cobra.Command, f runbookFlags, out io.Writer, run 
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
-		return exit(interrupted, errors.New("interrupted; run the same command again to finish"))
+		return cli.Exit(cli.Interrupted, errors.New("interrupted; run the same command again to finish"))
 	default:
 		return failed(err)
 	}

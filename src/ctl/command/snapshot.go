@@ -12,6 +12,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/term"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/human"
 	"quoin.dev/pkg/plain"
 	"quoin.dev/pkg/vfs"
@@ -42,13 +43,13 @@ func (a *app) snapshotSaveCommand() *cobra.Command {
 			"pass --command-timeout.\n\n" +
 			"The member ID, cluster ID and revision are printed to stderr, with a warning if the member has no\n" +
 			"leader or reports errors. The command fails if the member has never had a leader and has no data.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"snapshot save /backup/$(date +%F).db",
 			"snapshot save --endpoints=10.0.0.1:2379 backup.db",
 			"snapshot save --command-timeout=1h backup.db"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return badArgs("snapshot save expects one argument <filename>")
+				return cli.BadArgs("snapshot save expects one argument <filename>")
 			}
 			if _, err := a.setup(cmd, false); err != nil {
 				return err
@@ -70,12 +71,12 @@ func (a *app) saveSnapshot(ctx context.Context, path string) error {
 		return err
 	}
 	if len(cfg.Endpoints) > 1 && a.Name == etcdctlName {
-		return exit(interrupted, fmt.Errorf("snapshot must be requested to one selected node, not multiple %v", cfg.Endpoints))
+		return cli.Exit(cli.Interrupted, fmt.Errorf("snapshot must be requested to one selected node, not multiple %v", cfg.Endpoints))
 	}
 	if len(cfg.Endpoints) > 1 {
 		source, err := snapshotSource(ctx, cfg)
 		if err != nil {
-			return exit(interrupted, err)
+			return cli.Exit(cli.Interrupted, err)
 		}
 		cfg.Endpoints = []string{source}
 	}
@@ -97,9 +98,9 @@ func (a *app) saveSnapshot(ctx context.Context, path string) error {
 	line.Stop()
 	switch {
 	case err != nil && ctx.Err() == context.Canceled:
-		return exit(interrupted, fmt.Errorf("interrupted: %s was not changed", path))
+		return cli.Exit(cli.Interrupted, fmt.Errorf("interrupted: %s was not changed", path))
 	case err != nil:
-		return exit(interrupted, requestError(err))
+		return cli.Exit(cli.Interrupted, requestError(err))
 	}
 	d.origin.print(a.Stderr) // scripts compare stdout with etcdctl's
 	plain.Fprintf(a.Stdout, "Snapshot saved at %s\n", path)

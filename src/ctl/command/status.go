@@ -11,6 +11,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/observe/diagnosis"
 	"quoin.dev/ctl/internal/observe/probe"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/human"
 )
 
@@ -47,7 +48,7 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 			"that counts as unavailable.\n\n" +
 			"The exit code is 0 if the cluster is healthy, 1 if it is degraded or at risk, and 2 if it is unavailable or its\n" +
 			"status cannot be determined.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"status",
 			"status --min-voters=3",
 			"status --endpoints=10.0.0.1:2379 --command-timeout=1s",
@@ -62,9 +63,9 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 			case diagnosis.Healthy:
 				return nil
 			case diagnosis.Unavailable:
-				return exit(exitTrouble, nil)
+				return cli.Exit(exitTrouble, nil)
 			default:
-				return exit(failure, nil)
+				return cli.Exit(cli.Failure, nil)
 			}
 		},
 	}

@@ -11,6 +11,7 @@ import (
 	"quoin.dev/ctl/internal/operate/admin"
 	"quoin.dev/ctl/internal/term"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 )
 
@@ -40,11 +41,11 @@ func (a *app) target(cmd *cobra.Command, cluster *bool) (*target, error) {
 	t := &target{app: a, out: out, cfg: cfg, endpoints: cfg.Endpoints, skipDown: *cluster}
 	if *cluster {
 		if t.endpoints, err = t.memberEndpoints(); err != nil {
-			return nil, exit(failure, err)
+			return nil, cli.Exit(cli.Failure, err)
 		}
 	}
 	if len(t.endpoints) == 0 { // otherwise the command would send no request and succeed
-		return nil, exit(badConnection, errNoEndpoints)
+		return nil, cli.Exit(cli.BadConnection, errNoEndpoints)
 	}
 	return t, nil
 }
@@ -99,8 +100,8 @@ func (t *target) configFor(endpoint string) client.Config {
 func (t *target) each(what string, send func(ctx context.Context, c *client.Client, endpoint string) error) (lastFailure, err error) {
 	for _, ep := range t.endpoints {
 		err := t.callOne(ep, nil, func(ctx context.Context, c *client.Client) error { return send(ctx, c, ep) })
-		var refused *exitError
-		if errors.As(err, &refused) && refused.code == badConnection && !admin.RefusedByLearner(refused.err) {
+		var refused *cli.ExitError
+		if errors.As(err, &refused) && refused.Code == cli.BadConnection && !admin.RefusedByLearner(refused.Err) {
 			return nil, err
 		}
 		if err = requestError(err); err != nil {

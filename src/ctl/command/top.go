@@ -14,6 +14,7 @@ import (
 	"quoin.dev/ctl/internal/observe/monitor"
 	"quoin.dev/ctl/internal/observe/top"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/cli"
 )
 
 const (
@@ -54,7 +55,7 @@ func (a *app) topCommand() *cobra.Command {
 			"top needs no quorum, except to log in with a password. With authentication enabled, it requires the root role.\n" +
 			"For etcd members it shows the methods, traffic and watcher counts from /metrics, and with --scan the size of the\n" +
 			"current keys.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"top",
 			"top clients --sort=memory --member=node1",
 			"top prefixes --window=15m --once",
@@ -102,19 +103,19 @@ func (f *topFlags) check(args []string) error {
 	if len(args) > 0 {
 		i := slices.IndexFunc(top.Sections, func(s top.Section) bool { return strings.HasPrefix(string(s), args[0]) })
 		if i < 0 || len(args) > 1 {
-			return badArgs(fmt.Sprintf("top takes one of %s, but got %q", oneOf(top.Sections[1:]), args))
+			return cli.BadArgs(fmt.Sprintf("top takes one of %s, but got %q", oneOf(top.Sections[1:]), args))
 		}
 		f.section = top.Sections[i]
 	}
 	switch {
 	case !slices.Contains(top.Orders, top.Order(f.sort)):
-		return badArgs(fmt.Sprintf("--sort must be %s, but is %q", oneOf(top.Orders), f.sort))
+		return cli.BadArgs(fmt.Sprintf("--sort must be %s, but is %q", oneOf(top.Orders), f.sort))
 	case f.Window < time.Second || f.Window > slices.Max(top.Windows):
-		return badArgs("--window must be between 1s and " + top.WindowName(slices.Max(top.Windows)))
+		return cli.BadArgs("--window must be between 1s and " + top.WindowName(slices.Max(top.Windows)))
 	case f.limit < 0 || f.limit > monitor.MaxRows:
-		return badArgs(fmt.Sprintf("--limit must be between 0 and %d", monitor.MaxRows))
+		return cli.BadArgs(fmt.Sprintf("--limit must be between 0 and %d", monitor.MaxRows))
 	case f.interval < minTopInterval:
-		return badArgs(fmt.Sprintf("--interval must be at least %v", minTopInterval))
+		return cli.BadArgs(fmt.Sprintf("--interval must be at least %v", minTopInterval))
 	}
 	f.Space = f.section.ShowsSpace()
 	return nil
@@ -146,7 +147,7 @@ func (a *app) top(cmd *cobra.Command, f topFlags) error {
 		return outputError(err)
 	}
 	if !slices.ContainsFunc(sample.Sources, func(s top.Source) bool { return s.Top != nil }) && sample.Space == nil {
-		return exit(failure, nil)
+		return cli.Exit(cli.Failure, nil)
 	}
 	return nil
 }

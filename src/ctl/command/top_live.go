@@ -13,6 +13,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/observe/monitor"
 	"quoin.dev/ctl/internal/observe/top"
+	"quoin.dev/pkg/cli"
 )
 
 // resizeInterval is how often the live view checks the size of the terminal. Not every system has a signal for it.
@@ -50,7 +51,7 @@ func (a *app) liveTop(cfg client.Config, f topFlags) error {
 	screen.Update(first, nil)
 	restore, err := a.enterScreen()
 	if err != nil {
-		return exit(ioFailure, err)
+		return cli.Exit(cli.IOFailure, err)
 	}
 	defer restore()
 

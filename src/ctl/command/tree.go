@@ -13,6 +13,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/client/pages"
 	"quoin.dev/ctl/internal/keys"
+	"quoin.dev/pkg/cli"
 )
 
 // treeFlags are the flags of `get --tree`.
@@ -23,9 +24,9 @@ type treeFlags struct {
 }
 
 func (f *treeFlags) register(fs *pflag.FlagSet) {
-	fs.BoolVar(&f.tree, "tree", false, "print the keys with the prefix <key> as a tree, with a key count per folder"+notInEtcdMark)
-	fs.IntVar(&f.depth, "depth", 0, "with --tree, the number of levels to print; 0 prints all"+notInEtcdMark)
-	fs.StringVar(&f.separator, "separator", "/", "with --tree, the string that splits keys into folders"+notInEtcdMark)
+	fs.BoolVar(&f.tree, "tree", false, "print the keys with the prefix <key> as a tree, with a key count per folder"+cli.NotInEtcdMark)
+	fs.IntVar(&f.depth, "depth", 0, "with --tree, the number of levels to print; 0 prints all"+cli.NotInEtcdMark)
+	fs.StringVar(&f.separator, "separator", "/", "with --tree, the string that splits keys into folders"+cli.NotInEtcdMark)
 }
 
 // allowedWithTree lists the flags of get that can be combined with --tree.
@@ -35,23 +36,23 @@ var allowedWithTree = map[string]bool{"tree": true, "depth": true, "separator": 
 func (f *treeFlags) check(cmd *cobra.Command, args []string) error {
 	if !f.tree {
 		if cmd.Flags().Changed("depth") || cmd.Flags().Changed("separator") {
-			return badArgs("`--depth` and `--separator` require `--tree`")
+			return cli.BadArgs("`--depth` and `--separator` require `--tree`")
 		}
 		return nil
 	}
 	var wrong error
 	cmd.Flags().Visit(func(set *pflag.Flag) {
 		if !allowedWithTree[set.Name] && cmd.InheritedFlags().Lookup(set.Name) == nil {
-			wrong = badArgs(fmt.Sprintf("`--tree` and `--%s` cannot be set at the same time, choose one", set.Name))
+			wrong = cli.BadArgs(fmt.Sprintf("`--tree` and `--%s` cannot be set at the same time, choose one", set.Name))
 		}
 	})
 	switch {
 	case wrong != nil:
 		return wrong
 	case len(args) > 1:
-		return badArgs("too many arguments, only accept one argument when `--tree` is set")
+		return cli.BadArgs("too many arguments, only accept one argument when `--tree` is set")
 	case f.depth < 0 || f.separator == "":
-		return badArgs("`--depth` must not be negative, and `--separator` must not be empty")
+		return cli.BadArgs("`--depth` must not be negative, and `--separator` must not be empty")
 	}
 	return nil
 }
@@ -89,7 +90,7 @@ func (a *app) showTree(cmd *cobra.Command, f *getFlags, prefix string) error {
 	line := a.progress(func(time.Duration) string { return fmt.Sprintf("%d folders and keys shown", shown.Load()) })
 	err = w.Run(a.ctx)
 	line.Stop()
-	if _, exits := errors.AsType[*exitError](err); err != nil && !exits {
+	if _, exits := errors.AsType[*cli.ExitError](err); err != nil && !exits {
 		err = failed(a.explainRevision(c, prefixRange(prefix), reader.Revision(), requestError(err)))
 	}
 	if ferr := flush(); err == nil {

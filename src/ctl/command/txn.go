@@ -10,6 +10,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/keys"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/plain"
 )
@@ -36,13 +37,13 @@ func (a *app) txnCommand() *cobra.Command {
 			"  lease(\"<key>\")   <op> \"<hexadecimal lease ID>\"\n\n" +
 			"A request is a get, put or del command with its flags. Quote arguments that contain spaces. Double\n" +
 			"quotes support escapes such as \\n and \\x00. Lines that start with # are comments.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"txn < transaction.txt",
 			"txn --interactive",
 			`txn <<< $'version("lock") = "0"\n\nput lock mine\n\nget lock\n'`),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 0 {
-				return badArgs("txn command does not accept argument")
+				return cli.BadArgs("txn command does not accept argument")
 			}
 			return a.txn(cmd, interactive)
 		},
@@ -118,9 +119,10 @@ func readPart[T any](r *txnReader, prompt string, last bool, parse func(line str
 		switch {
 		case errors.Is(err, io.EOF) && last: // the line may be the last request
 		case errors.Is(err, io.EOF):
-			return nil, exit(invalidInput, fmt.Errorf("%w in section %q: end the section with an empty line", err, strings.TrimSuffix(prompt, ":")))
+			return nil, cli.Exit(cli.InvalidInput, fmt.Errorf("%w in section %q: end the section with an empty line",
+				err, strings.TrimSuffix(prompt, ":")))
 		case err != nil:
-			return nil, exit(invalidInput, err)
+			return nil, cli.Exit(cli.InvalidInput, err)
 		}
 		if line = strings.TrimSpace(line); line == "" {
 			return part, nil
@@ -130,7 +132,7 @@ func readPart[T any](r *txnReader, prompt string, last bool, parse func(line str
 		}
 		item, err := parse(line)
 		if err != nil && strings.ContainsRune(line, 0) {
-			return nil, exit(invalidInput, errNUL)
+			return nil, cli.Exit(cli.InvalidInput, errNUL)
 		}
 		if err != nil {
 			return nil, err
@@ -145,7 +147,7 @@ func (r *txnReader) checkTrailingInput() error {
 	rest, _ := r.app.text.Peek(r.app.text.Buffered())
 	for line := range strings.Lines(string(rest)) {
 		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
-			return exit(invalidInput, fmt.Errorf("text after the end of the transaction: %s; an empty line ends a section, "+
+			return cli.Exit(cli.InvalidInput, fmt.Errorf("text after the end of the transaction: %s; an empty line ends a section, "+
 				"so remove any empty lines within the three sections", line))
 		}
 	}
@@ -155,7 +157,7 @@ func (r *txnReader) checkTrailingInput() error {
 func (r *txnReader) condition(line string) (client.Cmp, error) {
 	cmp, err := keys.ParseCompare(line)
 	if err != nil {
-		return cmp, exit(invalidInput, err)
+		return cmp, cli.Exit(cli.InvalidInput, err)
 	}
 	return cmp, nil
 }
@@ -163,10 +165,10 @@ func (r *txnReader) condition(line string) (client.Cmp, error) {
 func (r *txnReader) request(line string) (client.Op, error) {
 	words, err := keys.Tokens(line)
 	if err != nil {
-		return client.Op{}, exit(invalidInput, err)
+		return client.Op{}, cli.Exit(cli.InvalidInput, err)
 	}
 	if len(words) < 2 {
-		return client.Op{}, exit(invalidInput, fmt.Errorf("invalid txn compare request: %s", line))
+		return client.Op{}, cli.Exit(cli.InvalidInput, fmt.Errorf("invalid txn compare request: %s", line))
 	}
 	return r.app.txnRequest(line, words[0], words[1:])
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"quoin.dev/client"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/input/inputflag"
 	"quoin.dev/pkg/plain"
 )
@@ -14,7 +15,7 @@ import (
 // txnRequest parses one request of a transaction, using the flags of the command with the same name. Output flags have no effect.
 // A put cannot read its value from stdin, because stdin carries the transaction.
 func (a *app) txnRequest(line, name string, words []string) (client.Op, error) {
-	invalid := exit(invalidInput, fmt.Errorf("invalid txn request: %s", line))
+	invalid := cli.Exit(cli.InvalidInput, fmt.Errorf("invalid txn request: %s", line))
 	flags := pflag.NewFlagSet(name, pflag.ContinueOnError)
 	flags.Usage = func() {}
 	parse := func() error {

@@ -8,6 +8,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 )
 
@@ -26,11 +27,11 @@ func (a *app) userDeleteCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:               "delete <user name>",
 		Short:             "Delete a user",
-		Example:           examples(a.Name, "user delete alice"),
+		Example:           cli.Examples(a.Name, "user delete alice"),
 		ValidArgsFunction: a.complete(suggestUsers),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return badArgs("user delete command requires user name as its argument")
+				return cli.BadArgs("user delete command requires user name as its argument")
 			}
 			return changeAuth(a, cmd, fmt.Sprintf("User %s deleted", args[0]),
 				func(ctx context.Context, c *client.Client) (*client.AuthUserDeleteResponse, error) {
@@ -46,11 +47,11 @@ func (a *app) userGetCommand() *cobra.Command {
 		Use:               "get <user name> [options]",
 		Short:             "Show a user's roles",
 		Long:              "Show a user's roles. Users can view their own roles. Viewing another user requires the root role.",
-		Example:           examples(a.Name, "user get alice", "user get alice --detail"),
+		Example:           cli.Examples(a.Name, "user get alice", "user get alice --detail"),
 		ValidArgsFunction: a.complete(suggestUsers),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return badArgs("user get command requires user name as its argument")
+				return cli.BadArgs("user get command requires user name as its argument")
 			}
 			return a.call(cmd, func(ctx context.Context, c *client.Client, out printer.Printer) error {
 				resp, err := c.UserGet(ctx, args[0])
@@ -84,10 +85,10 @@ func (a *app) userListCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
 		Short:   "List all users",
-		Example: examples(a.Name, "user list"),
+		Example: cli.Examples(a.Name, "user list"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 0 {
-				return badArgs("user list command requires no arguments")
+				return cli.BadArgs("user list command requires no arguments")
 			}
 			return exchange(a, cmd, (*client.Client).UserList, printer.Printer.UserList)
 		},
@@ -98,11 +99,11 @@ func (a *app) userGrantRoleCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:               "grant-role <user name> <role name>",
 		Short:             "Grant a role to a user",
-		Example:           examples(a.Name, "user grant-role alice readers"),
+		Example:           cli.Examples(a.Name, "user grant-role alice readers"),
 		ValidArgsFunction: a.complete(suggestUsers, suggestRoles),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 2 {
-				return badArgs("user grant command requires user name and role name as its argument")
+				return cli.BadArgs("user grant command requires user name and role name as its argument")
 			}
 			return changeAuth(a, cmd, fmt.Sprintf("Role %s is granted to user %s", args[1], args[0]),
 				func(ctx context.Context, c *client.Client) (*client.AuthUserGrantRoleResponse, error) {
@@ -116,11 +117,11 @@ func (a *app) userRevokeRoleCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:               "revoke-role <user name> <role name>",
 		Short:             "Revoke a role from a user",
-		Example:           examples(a.Name, "user revoke-role alice readers"),
+		Example:           cli.Examples(a.Name, "user revoke-role alice readers"),
 		ValidArgsFunction: a.complete(suggestUsers, suggestRoles),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 2 {
-				return badArgs("user revoke-role requires user name and role name as its argument")
+				return cli.BadArgs("user revoke-role requires user name and role name as its argument")
 			}
 			return changeAuth(a, cmd, fmt.Sprintf("Role %s is revoked from user %s", args[1], args[0]),
 				func(ctx context.Context, c *client.Client) (*client.AuthUserRevokeRoleResponse, error) {

@@ -11,6 +11,7 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 )
 
@@ -32,13 +33,13 @@ func (a *app) userAddCommand() *cobra.Command {
 		Long: "Add a user. The command prompts for the password, unless you pass it as an argument or flag, which\n" +
 			"exposes it in the process list.\n\n" +
 			"A user created with --no-password authenticates with a client certificate whose CN is the user name.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"user add alice",
 			"user add alice --interactive=false < password.txt",
 			"user add scheduler --no-password"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return badArgs("user add command requires user name as its argument")
+				return cli.BadArgs("user add command requires user name as its argument")
 			}
 			name, password, err := a.newUser(args[0], s)
 			if err != nil {
@@ -60,7 +61,7 @@ func (a *app) userAddCommand() *cobra.Command {
 // --no-password is set.
 func (a *app) newUser(arg string, s passwordFlags) (name, password string, err error) {
 	if s.none && arg == "" {
-		return "", "", exit(failure, errors.New(rpctypes.ErrUserEmpty.Error())) // a new error, so explain does not suggest --user
+		return "", "", cli.Exit(cli.Failure, errors.New(rpctypes.ErrUserEmpty.Error())) // a new error, so explain does not suggest --user
 	}
 	if s.none {
 		return arg, "", nil
@@ -75,7 +76,7 @@ func (a *app) newUser(arg string, s passwordFlags) (name, password string, err e
 		password, err = a.newPassword(name, s.interactive)
 		return name, password, err
 	case name == "":
-		return "", "", badArgs("empty user name is not allowed")
+		return "", "", cli.BadArgs("empty user name is not allowed")
 	}
 	a.warnShortPassword(password)
 	return name, password, nil
@@ -87,11 +88,11 @@ func (a *app) userPasswdCommand() *cobra.Command {
 		Use:               "passwd <user name> [options]",
 		Short:             "Change a user's password",
 		Long:              "Change a user's password. Clients that are logged in as this user must authenticate again.",
-		Example:           examples(a.Name, "user passwd alice", "user passwd alice --interactive=false < password.txt"),
+		Example:           cli.Examples(a.Name, "user passwd alice", "user passwd alice --interactive=false < password.txt"),
 		ValidArgsFunction: a.complete(suggestUsers),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return badArgs("user passwd command requires user name as its argument")
+				return cli.BadArgs("user passwd command requires user name as its argument")
 			}
 			password, err := a.newPassword(args[0], interactive)
 			if err != nil {
@@ -112,26 +113,26 @@ func (a *app) newPassword(user string, interactive bool) (string, error) {
 	if !interactive {
 		password, err := readPassword(a.text)
 		if err != nil {
-			return "", exit(ioFailure, err)
+			return "", cli.Exit(cli.IOFailure, err)
 		}
 		a.warnShortPassword(password)
 		return password, nil
 	}
 	password, err := a.askPassword(fmt.Sprintf("Password of %s: ", user))
 	if err != nil {
-		return "", exit(ioFailure, err)
+		return "", cli.Exit(cli.IOFailure, err)
 	}
 	if password == "" {
-		return "", badArgs("empty password")
+		return "", cli.BadArgs("empty password")
 	}
 	again, err := a.askPassword(fmt.Sprintf("Type password of %s again for confirmation: ", user))
 	switch {
 	case err != nil:
-		return "", exit(ioFailure, err)
+		return "", cli.Exit(cli.IOFailure, err)
 	case again == "" && !isTerminal(a.Stdin):
-		return "", badArgs("given passwords are different: stdin has no confirmation line; use --interactive=false to read a single line")
+		return "", cli.BadArgs("given passwords are different: stdin has no confirmation line; use --interactive=false to read a single line")
 	case again != password:
-		return "", badArgs("given passwords are different")
+		return "", cli.BadArgs("given passwords are different")
 	}
 	a.warnShortPassword(password)
 	return password, nil

@@ -12,6 +12,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 )
 
@@ -38,7 +39,7 @@ func (f *watchFlags) register(fs *pflag.FlagSet) {
 	fs.BoolVar(&f.prevKV, "prev-kv", false, "also print the previous key-value pair")
 	fs.BoolVar(&f.progressNotify, "progress-notify", false, "print periodic progress notifications while there are no events")
 	fs.Int64Var(&f.rev, "rev", 0, "revision to start from (0: only new events)")
-	fs.Var(&f.since, "since", "revision to start from, or -N to replay the last N revisions"+notInEtcdMark)
+	fs.Var(&f.since, "since", "revision to start from, or -N to replay the last N revisions"+cli.NotInEtcdMark)
 }
 
 // watch describes one watch: its keys, its start revision, and the command to run for each event.
@@ -65,7 +66,7 @@ func (a *app) watchCommand() *cobra.Command {
 			"With --interactive, each line of stdin is one of these commands:\n\n" +
 			"  watch [options] <key> [range_end] [-- command]   start a watch\n" +
 			"  progress                                         request a progress notification",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"watch greeting",
 			"watch --prefix session/ --prev-kv",
 			"watch a z --rev=42 --write-out=json",
@@ -75,14 +76,14 @@ func (a *app) watchCommand() *cobra.Command {
 		Annotations: map[string]string{watchKeyVariable: "", watchEndVariable: ""},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if f.interactive && len(args) > 0 {
-				warn(a.Stderr, "watch --interactive reads from stdin and takes no arguments, but got %q", args)
+				cli.PrintWarning(a.Stderr, "watch --interactive reads from stdin and takes no arguments, but got %q", args)
 			}
 			if f.interactive {
 				return a.watchInteractive(cmd)
 			}
 			w, err := a.newWatch(f, args, cmd.ArgsLenAtDash())
 			if err != nil {
-				return exit(badArguments, err)
+				return cli.Exit(cli.BadArguments, err)
 			}
 			return a.watch(cmd, w)
 		},
@@ -117,7 +118,7 @@ func (a *app) newWatch(f watchFlags, args []string, dash int) (watch, error) {
 		return watch{}, errors.New("bad number of arguments")
 	}
 	if len(args) > 2 {
-		warn(a.Stderr, "watch command takes a key and an optional range_end, but got %q; "+
+		cli.PrintWarning(a.Stderr, "watch command takes a key and an optional range_end, but got %q; "+
 			"put -- before a command to run", args)
 		args = args[:1] // as etcdctl does
 	}
@@ -163,7 +164,7 @@ func (a *app) watch(cmd *cobra.Command, w watch) error {
 	if err := a.follow(ctx, changes, w, func(r client.WatchResponse) error { return a.showChanges(r, w, out) }); err != nil {
 		return err
 	}
-	return exit(interrupted, errWatchCanceled)
+	return cli.Exit(cli.Interrupted, errWatchCanceled)
 }
 
 // follow prints each watch response and runs the command for each event. It returns when the watch ends or on a fatal error.
@@ -217,7 +218,7 @@ func (a *app) runForEvent(ctx context.Context, command []string, revision int64,
 	cmd.Stdout, cmd.Stderr = a.rawStdout, a.Stderr
 	if err := cmd.Run(); err != nil && ctx.Err() == nil {
 		plain.Fprintf(a.Stderr, "command %q error (%v)\n", command, err)
-		return exit(failure, nil)
+		return cli.Exit(cli.Failure, nil)
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/keys"
 	"quoin.dev/ctl/printer"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/input/inputflag"
 	"quoin.dev/pkg/plain"
 )
@@ -70,7 +71,7 @@ func (s *watchSession) read(ctx context.Context) {
 			}
 		}
 		if err != nil {
-			s.end(exit(invalidInput, fmt.Errorf("error reading watch request line: %w", err)))
+			s.end(cli.Exit(cli.InvalidInput, fmt.Errorf("error reading watch request line: %w", err)))
 			return
 		}
 	}
@@ -113,11 +114,11 @@ func (s *watchSession) watch(ctx context.Context, line string, words []string) e
 		return nil
 	}
 	if err != nil {
-		return exit(badArguments, err)
+		return cli.Exit(cli.BadArguments, err)
 	}
 	s.heldBytes += max(int64(len(line)), minWatchBytes)
 	if limit := s.app.stdinLimit().Bytes; s.heldBytes > limit {
-		return exit(invalidInput, fmt.Errorf("more than %d watches, or more than %d MiB of watch requests; "+
+		return cli.Exit(cli.InvalidInput, fmt.Errorf("more than %d watches, or more than %d MiB of watch requests; "+
 			"watch a prefix instead, or raise --max-request-bytes", limit/minWatchBytes, limit>>20))
 	}
 	changes, err := s.app.startWatch(ctx, s.client, w)

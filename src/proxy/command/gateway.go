@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.uber.org/zap"
 
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/tlsfiles"
 	"quoin.dev/proxy/internal/tcp"
 	"quoin.dev/server/rpc/overload"
@@ -57,7 +58,7 @@ func (a *app) gatewayStartCommand() *cobra.Command {
 func (a *app) runGateway(f gatewayFlags, log *zap.Logger) error {
 	o, err := f.options(log)
 	if err != nil {
-		return &usageError{err}
+		return cli.Usage(err)
 	}
 	if f.trustedCA != "" || o.Discovery != nil && !o.Discovery.Insecure {
 		trouble := func(err error) {

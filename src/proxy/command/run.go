@@ -3,8 +3,6 @@ package command
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"io"
 	"os/signal"
 	"syscall"
@@ -14,6 +12,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"quoin.dev/api/version"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/human"
 	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/input/inputflag"
@@ -43,21 +42,9 @@ func Run(ctx context.Context, p Process) int {
 	a := &app{Process: p, ctx: ctx}
 	root := a.rootCommand()
 	inputflag.Each(root, a.flagReader().Wrap)
-	root.SetArgs(p.Args)
-	root.SetOut(p.Stdout)
-	root.SetErr(p.Stderr)
-	cmd, err := root.ExecuteC()
-	if err == nil {
-		err = out.Err()
-	}
-	if err == nil {
-		return 0
-	}
-	fmt.Fprintf(p.Stderr, "Error: %v\n", err)
-	if usage := (*usageError)(nil); errors.As(err, &usage) {
-		fmt.Fprintf(p.Stderr, "Run '%s --help' for usage.\n", cmd.CommandPath())
-	}
-	return 1
+	program := cli.Program{Stdout: out, Stderr: p.Stderr, UsageCode: cli.Failure, OutputCode: cli.Failure}
+	cli.FailByDefault(root)
+	return program.Report(program.Execute(ctx, root, p.Args))
 }
 
 // flagReader reads flags as a member does. Key prefixes are used as given, since another prefix would hide the keys.
@@ -75,12 +62,6 @@ func (a *app) flagReader() inputflag.Reader {
 	}
 }
 
-// usageError is a mistake in the command line.
-type usageError struct{ err error }
-
-func (e *usageError) Error() string { return e.err.Error() }
-func (e *usageError) Unwrap() error { return e.err }
-
 func (a *app) rootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   a.Name,
@@ -88,14 +69,10 @@ func (a *app) rootCommand() *cobra.Command {
 		Long: "Run a proxy in front of a quoin or etcd cluster: a TCP gateway, a gRPC proxy that coalesces watches and reads, or a server " +
 			"for the etcd v2 HTTP API.",
 		Version:           version.Product,
-		SilenceErrors:     true,
-		SilenceUsage:      true,
 		CompletionOptions: cobra.CompletionOptions{HiddenDefaultCmd: true},
-		Args:              requireSubcommand,
 		RunE:              func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	root.SetVersionTemplate(version.Text())
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return &usageError{err} })
 	root.AddCommand(
 		group("gateway", "Run a TCP gateway", a.gatewayStartCommand()),
 		group("grpc-proxy", "Run a gRPC proxy", a.grpcProxyStartCommand()),
@@ -109,30 +86,12 @@ func group(name, short string, subcommands ...*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   name + " <subcommand>",
 		Short: short,
-		Args:  requireSubcommand,
-		RunE:  func(*cobra.Command, []string) error { return nil },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return cli.Usagef("%s requires a subcommand, such as %[1]s start", cmd.CommandPath())
+		},
 	}
 	cmd.AddCommand(subcommands...)
 	return cmd
-}
-
-// requireSubcommand rejects an unknown or missing subcommand. Only printing help would look like a successful start to a script.
-func requireSubcommand(cmd *cobra.Command, args []string) error {
-	if len(args) > 0 {
-		return &usageError{fmt.Errorf("unknown command %q for %q", args[0], cmd.CommandPath())}
-	}
-	if cmd.HasParent() {
-		return &usageError{fmt.Errorf("%s requires a subcommand, such as %[1]s start", cmd.CommandPath())}
-	}
-	return nil
-}
-
-// noArgs rejects positional arguments for a command that takes only flags. Ignoring them could hide a mistake.
-func noArgs(cmd *cobra.Command, args []string) error {
-	if len(args) > 0 {
-		return &usageError{fmt.Errorf("%s takes no arguments, got %q", cmd.CommandPath(), args)}
-	}
-	return nil
 }
 
 // untilSignal returns a context that ends with the first SIGINT or SIGTERM. The second one ends the process.

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 	"go.uber.org/zap"
 
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/tlsutil"
 	"quoin.dev/pkg/transport"
@@ -44,7 +45,7 @@ can delete them. It is stateless, so you can run any number of instances. Use TL
 
   # Use TLS for both clients and the cluster.
   quoin-proxy v2 start --endpoints https://10.0.0.1:2379 --cacert ca.pem --listen-addr 0.0.0.0:4001 --cert-file server.pem --key-file server-key.pem`,
-		Args: noArgs,
+		Args: cli.NoArgs,
 		RunE: func(*cobra.Command, []string) error { return a.serveV2(s) },
 	}
 	f := cmd.Flags()
@@ -99,7 +100,7 @@ func (a *app) serveV2(s v2Settings) error {
 		s.Cluster.Logger = log
 	}
 	if err := s.complete(); err != nil {
-		return &usageError{err}
+		return cli.Usage(err)
 	}
 	scheme := "http"
 	if !s.clients.Empty() {

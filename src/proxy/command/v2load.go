@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/client"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/input"
 	"quoin.dev/proxy/internal/v2/store"
 	"quoin.dev/storage/v2layout"
@@ -28,7 +29,7 @@ Existing keys are not overwritten, so you can repeat the command and run it whil
   quoinutl export-v2 /var/lib/etcd | quoin-proxy v2 load - --endpoints 10.0.0.1:2379`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return &usageError{fmt.Errorf("%s requires one file name, or - for standard input", cmd.CommandPath())}
+				return cli.Usagef("%s requires one file name, or - for standard input", cmd.CommandPath())
 			}
 			return nil
 		},
@@ -43,11 +44,11 @@ func (a *app) loadV2(s v2Settings, file string) error {
 	ctx, stop := a.untilSignal()
 	defer stop()
 	if err := s.completeCluster(); err != nil {
-		return &usageError{err}
+		return cli.Usage(err)
 	}
 	layout, err := v2layout.At(s.Prefix)
 	if err != nil {
-		return &usageError{err}
+		return cli.Usage(err)
 	}
 	var in io.Reader = os.Stdin
 	if file != "-" {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 	"quoin.dev/storage/backend"
 	"quoin.dev/utl/internal/inspect"
@@ -31,7 +32,7 @@ func (a *app) bboltCheckCommand() *cobra.Command {
 		Long: "Verify that a database's pages form a consistent B+tree and that every row is valid. For a snapshot,\n" +
 			"also verify the checksum.\n\n" +
 			"The command exits with code 1 at the first error. Otherwise it prints a summary of the database.",
-		Example: examples(a.Name, "bbolt check /var/lib/etcd", "bbolt check backup.db -w json"),
+		Example: cli.Examples(a.Name, "bbolt check /var/lib/etcd", "bbolt check backup.db -w json"),
 		Args:    cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			p, err := a.printer()
@@ -41,17 +42,17 @@ func (a *app) bboltCheckCommand() *cobra.Command {
 			file := storefile.Find(args[0])
 			summary, err := storefile.CheckFile(file, a.fileOptions(), a.progress("reading", fileBytes(file)))
 			if err != nil {
-				return failed(err)
+				return cli.Failed(err)
 			}
 			if a.writeOut == "simple" { // a single line of unlabeled numbers would be unreadable
 				for _, f := range summary.Fields() {
 					if _, err := plain.Fprintf(a.Stdout, "%-17s %s\n", f.Title, f); err != nil {
-						return outputError(err)
+						return cli.OutputError(err)
 					}
 				}
 				return nil
 			}
-			return outputError(p.Print(summary))
+			return cli.OutputError(p.Print(summary))
 		},
 	}
 }
@@ -61,7 +62,7 @@ func (a *app) bboltBucketsCommand() *cobra.Command {
 		Use:     "buckets <filename>",
 		Short:   "List a database's buckets with their row counts and sizes",
 		Long:    "List a database's buckets with their row counts and sizes.",
-		Example: examples(a.Name, "bbolt buckets backup.db", "bbolt buckets /var/lib/etcd -w table"),
+		Example: cli.Examples(a.Name, "bbolt buckets backup.db", "bbolt buckets /var/lib/etcd -w table"),
 		Args:    cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			p, err := a.printer()
@@ -70,18 +71,18 @@ func (a *app) bboltBucketsCommand() *cobra.Command {
 			}
 			b, err := storefile.Read(storefile.Find(args[0]), a.fileOptions())
 			if err != nil {
-				return failed(err)
+				return cli.Failed(err)
 			}
 			defer b.Close()
 			buckets, err := storefile.Buckets(b)
 			if err != nil {
-				return failed(err)
+				return cli.Failed(err)
 			}
 			var records []printer.Record
 			for _, bucket := range buckets {
 				records = append(records, bucket)
 			}
-			return outputError(p.PrintAll(records))
+			return cli.OutputError(p.PrintAll(records))
 		},
 	}
 }
@@ -95,7 +96,7 @@ func (a *app) bboltDumpCommand() *cobra.Command {
 		Short: "Print a database's decoded rows",
 		Long: "Print the rows of the given buckets, or of all buckets. Rows with a known format are decoded.\n\n" +
 			noSecrets,
-		Example: examples(a.Name, "bbolt dump backup.db meta members", "bbolt dump /var/lib/etcd key --from 1000 --limit 20",
+		Example: cli.Examples(a.Name, "bbolt dump backup.db meta members", "bbolt dump /var/lib/etcd key --from 1000 --limit 20",
 			"bbolt dump backup.db key --value-bytes 0 -w json"),
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -105,7 +106,7 @@ func (a *app) bboltDumpCommand() *cobra.Command {
 			}
 			b, err := storefile.Read(storefile.Find(args[0]), a.fileOptions())
 			if err != nil {
-				return failed(err)
+				return cli.Failed(err)
 			}
 			defer b.Close()
 			shown, missing := 0, slices.Clone(args[1:])

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.uber.org/zap"
 
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/human"
 	"quoin.dev/storage/backend"
 	"quoin.dev/utl/internal/storefile"
@@ -22,12 +23,12 @@ func (a *app) defragCommand() *cobra.Command {
 			"member, use `quoinctl defrag`.\n\n" +
 			"The disk needs free space for a temporary copy of the data. A crash, an interrupt or a full disk\n" +
 			"leaves the database unchanged. The member deletes any leftover copy when it starts.",
-		Example: examples(a.Name, "defrag --data-dir /var/lib/etcd", "defrag --data-dir /var/lib/etcd --timeout 1m"),
-		Args:    ignoreArgs,
+		Example: cli.Examples(a.Name, "defrag --data-dir /var/lib/etcd", "defrag --data-dir /var/lib/etcd --timeout 1m"),
+		Args:    cli.IgnoreArgs,
 		RunE: func(*cobra.Command, []string) error {
 			if err := a.defrag(dir); err != nil {
 				//lint:ignore ST1005 it is etcdutl's sentence
-				return failed(fmt.Errorf("Failed to defragment etcd data[%s] (%w)", dir, err))
+				return cli.Failed(fmt.Errorf("Failed to defragment etcd data[%s] (%w)", dir, err))
 			}
 			return nil
 		},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"quoin.dev/pkg/cli"
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/v2layout"
 	"quoin.dev/utl/internal/inspect"
@@ -20,14 +21,14 @@ func (a *app) exportV2Command() *cobra.Command {
 		Long: "Export the v2 API keys from the data directory of a stopped etcd 2.3 to 3.5 member. The keys are\n" +
 			"printed to stdout as JSON lines, and the directory is not modified. v2 users and roles are not exported.\n\n" +
 			"To import them into a running cluster, use `quoin-proxy v2 load`.",
-		Example: examples(a.Name, "export-v2 /var/lib/etcd > keys.json", "export-v2 /var/lib/etcd --wal-dir /srv/wal > keys.json"),
+		Example: cli.Examples(a.Name, "export-v2 /var/lib/etcd > keys.json", "export-v2 /var/lib/etcd --wal-dir /srv/wal > keys.json"),
 		Args:    cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if walDir == "" {
 				walDir = memberSubdir(args[0], layout.WAL)
 			}
 			if err := checkWALDir(walDir); err != nil {
-				return failed(err)
+				return cli.Failed(err)
 			}
 			out := bufio.NewWriter(a.Stdout)
 			lines := json.NewEncoder(out)
@@ -38,9 +39,9 @@ func (a *app) exportV2Command() *cobra.Command {
 				return outErr
 			})
 			if outErr = errors.Join(outErr, out.Flush()); outErr != nil {
-				return outputError(outErr)
+				return cli.OutputError(outErr)
 			}
-			return failed(err)
+			return cli.Failed(err)
 		},
 	}
 	cmd.Flags().StringVar(&walDir, "wal-dir", "", "WAL directory, if it is outside the data directory")

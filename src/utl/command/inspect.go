@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 	"quoin.dev/utl/internal/inspect"
 	"quoin.dev/utl/internal/printer"
@@ -30,30 +31,26 @@ func (a *app) newLister() (*lister, error) {
 	if _, err := a.printer(); err != nil {
 		return nil, err
 	}
-	return nil, exit(badFeature, fmt.Errorf("%s not supported as output format", a.writeOut))
+	return nil, cli.Exit(cli.BadFeature, fmt.Errorf("%s not supported as output format", a.writeOut))
 }
 
 func (l *lister) add(line inspect.Pairs) error {
 	if l.format == "simple" {
 		_, err := plain.Fprintln(l.out, line)
-		return outputError(err)
+		return cli.OutputError(err)
 	}
-	return outputError(printer.WriteDocument(l.out, l.format, line))
+	return cli.OutputError(printer.WriteDocument(l.out, l.format, line))
 }
 
 // end flushes the output, even if err ended the listing early.
 func (l *lister) end(err error) error {
-	if ferr := outputError(l.out.Flush()); ferr != nil {
+	if ferr := cli.OutputError(l.out.Flush()); ferr != nil {
 		return ferr
 	}
-	var exit *exitError
-	switch {
-	case errors.Is(err, errStopListing):
+	if errors.Is(err, errStopListing) {
 		return nil
-	case errors.As(err, &exit):
-		return err
 	}
-	return failed(err)
+	return cli.Failed(err)
 }
 
 // styleFlags registers the flags that limit how much of each item is shown.

@@ -5,6 +5,7 @@ import (
 	"google.golang.org/protobuf/encoding/protodelim"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 	"quoin.dev/utl/internal/salvage"
 )
@@ -17,8 +18,8 @@ func (a *app) keysCommand() *cobra.Command {
 		Hidden:  true,
 		Short:   "Write a stopped member's keys for quoinctl member diff",
 		Long:    "Write a stopped member's keys for `quoinctl member diff`, as size-delimited RangeResponse messages.",
-		Example: examples(a.Name, "keys --data-dir /var/lib/etcd > keys.bin"),
-		Args:    noArgs,
+		Example: cli.Examples(a.Name, "keys --data-dir /var/lib/etcd > keys.bin"),
+		Args:    cli.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			o.LockWait, o.Logger, o.Progress = a.fileOptions().LockWait, a.logger, a.progress
 			ctx, stop := a.interruptible()
@@ -30,7 +31,7 @@ func (a *app) keysCommand() *cobra.Command {
 			for _, text := range warnings {
 				plain.Fprintf(a.Stderr, "Warning: %s\n", text)
 			}
-			return failed(err)
+			return cli.Failed(err)
 		},
 	}
 	cmd.Flags().StringVar(&o.DataDir, "data-dir", "", "a data directory, or a directory in its member/damaged (required)")

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"quoin.dev/pkg/cli"
 	"quoin.dev/utl/internal/migrate"
 )
 
@@ -19,15 +20,17 @@ func (a *app) migrateCommand() *cobra.Command {
 			"`quoinctl downgrade` on the running cluster.\n\n" +
 			"A downgrade fails if the WAL has entries that the target version does not support. --force skips\n" +
 			"this check.",
-		Example: examples(a.Name, "migrate --data-dir /var/lib/etcd --target-version 3.6", "migrate --data-dir /var/lib/etcd --target-version 3.7"),
-		Args:    ignoreArgs,
+		Example: cli.Examples(a.Name,
+			"migrate --data-dir /var/lib/etcd --target-version 3.6",
+			"migrate --data-dir /var/lib/etcd --target-version 3.7"),
+		Args: cli.IgnoreArgs,
 		RunE: func(*cobra.Command, []string) error {
 			var err error
 			if o.Target, err = migrate.ParseTarget(strings.TrimPrefix(target, "v")); err != nil {
-				return exit(badArguments, err)
+				return cli.Exit(cli.BadArguments, err)
 			}
 			o.File = a.fileOptions()
-			return failed(migrate.Run(o))
+			return cli.Failed(migrate.Run(o))
 		},
 	}
 	cmd.Flags().StringVar(&o.DataDir, "data-dir", "", "the member's data directory (required)")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 	"quoin.dev/utl/internal/recovery"
 )
@@ -39,13 +40,13 @@ func (a *app) recoverCommand() *cobra.Command {
 			"for those on this machine. For the others, pass the positions that --dry-run prints there to --compare.\n\n" +
 			"On a terminal, the command asks before it changes anything. It can be repeated after an interruption.\n" +
 			"To undo it, put the copy's member directory back; with --wal-dir, also move member/wal there.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"recover --data-dir /var/lib/quoin/default.etcd",
 			"recover --data-dir /var/lib/etcd --wal-dir /wal/etcd --dry-run",
 			"recover --data-dir /var/lib/etcd --compare node2=5/1042",
 			"recover --data-dir /var/lib/quoin/data --pause",
 			"recover --data-dir /mnt/disk1/etcd --data-dir /mnt/disk2/etcd --copy-dir /backup/etcd"),
-		Args: noArgs,
+		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !cmd.Flags().Changed("timeout") {
 				if a.lockWait = recoverLockWait; f.pause {
@@ -71,16 +72,16 @@ func (a *app) recoverCommand() *cobra.Command {
 func (f recoverFlags) options() (o recovery.Options, err error) {
 	switch {
 	case len(f.dataDirs) == 0:
-		return o, badArgs("--data-dir is required; for the systemd service, it is ETCD_DATA_DIR in /etc/default/quoin")
+		return o, cli.BadArgs("--data-dir is required; for the systemd service, it is ETCD_DATA_DIR in /etc/default/quoin")
 	case len(f.walDirs) > 0 && len(f.walDirs) != len(f.dataDirs):
-		return o, badArgs(`specify --wal-dir once for each --data-dir, in the same order; "" is the default`)
+		return o, cli.BadArgs(`specify --wal-dir once for each --data-dir, in the same order; "" is the default`)
 	case f.noCopy && f.copyDir != "":
-		return o, badArgs("--copy-dir and --no-copy exclude each other")
+		return o, cli.BadArgs("--copy-dir and --no-copy exclude each other")
 	}
 	o.CopyDir, o.NoCopy, o.Pause = f.copyDir, f.noCopy, f.pause
 	for i, data := range f.dataDirs {
 		if data == "" {
-			return o, badArgs("--data-dir must not be empty")
+			return o, cli.BadArgs("--data-dir must not be empty")
 		}
 		o.Dirs = append(o.Dirs, recovery.Dir{Data: data})
 		if len(f.walDirs) > 0 {
@@ -90,7 +91,7 @@ func (f recoverFlags) options() (o recovery.Options, err error) {
 	for _, text := range f.compare {
 		remote, err := recovery.ParseRemote(text)
 		if err != nil {
-			return o, badArgs("--compare: " + err.Error())
+			return o, cli.BadArgs("--compare: " + err.Error())
 		}
 		o.Remotes = append(o.Remotes, remote)
 	}
@@ -99,7 +100,7 @@ func (f recoverFlags) options() (o recovery.Options, err error) {
 
 func (a *app) recover(f recoverFlags) error {
 	if a.writeOut != "simple" && a.writeOut != "json" {
-		return exit(badFeature, fmt.Errorf("recover does not support the output format %q; use simple or json", a.writeOut))
+		return cli.Exit(cli.BadFeature, fmt.Errorf("recover does not support the output format %q; use simple or json", a.writeOut))
 	}
 	o, err := f.options()
 	if err != nil {
@@ -108,7 +109,7 @@ func (a *app) recover(f recoverFlags) error {
 	o.Now, o.LockWait, o.Logger, o.Progress = time.Now(), a.fileOptions().LockWait, a.logger, a.progress
 	r, err := recovery.Prepare(o)
 	if err != nil {
-		return failed(err)
+		return cli.Failed(err)
 	}
 	defer r.Close()
 	text := a.Stdout
@@ -119,18 +120,18 @@ func (a *app) recover(f recoverFlags) error {
 	r.Report.WritePlan(text)
 	switch {
 	case r.Refusal() != nil:
-		return failed(r.Refusal())
+		return cli.Failed(r.Refusal())
 	case r.Report.Needless:
 	case f.dryRun:
 		plain.Fprintf(text, "\nThis was a dry run: nothing was changed.\n")
 		return nil
 	case !f.yes && !a.confirm(fmt.Sprintf("Force a new cluster from %s?", r.Report.Survivors[0].Name)):
-		return failed(errors.New("canceled: nothing was changed"))
+		return cli.Failed(errors.New("canceled: nothing was changed"))
 	}
 	ctx, stop := a.interruptible()
 	defer stop()
 	if err := r.Run(ctx); err != nil {
-		return failed(err)
+		return cli.Failed(err)
 	}
 	r.Report.WriteNextSteps(text)
 	return nil

@@ -7,9 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"quoin.dev/api/version"
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/input/inputflag"
-	"quoin.dev/pkg/plain"
 )
 
 func init() {
@@ -25,32 +26,28 @@ func (a *app) rootCommand() *cobra.Command {
 			"contacts a member. It supports files from quoin and from etcd 3.4 to 3.7.\n\n" +
 			"The commands and flags are those of etcdutl. Additions are marked \"Not in etcd\".",
 		SuggestFor:        []string{"etcdutl", "quoinutl"},
-		SilenceErrors:     true,
-		SilenceUsage:      true,
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 		PersistentPreRunE: a.normalizeFlags,
 	}
-	root.SetHelpCommand(a.helpCommand())
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return &usageError{err} })
+	root.SetHelpCommand(cli.HelpCommand(a.Name, "snapshot restore"))
 	root.PersistentFlags().StringVarP(&a.writeOut, "write-out", "w", "simple",
 		"output format: fields, json, simple, table or yaml (etcdutl lacks yaml)")
 	root.PersistentFlags().DurationVar(&a.lockWait, "timeout", 10*time.Second, "how long to wait for the database file lock (0: no limit)")
 	root.AddCommand(
 		a.snapshotCommand(), a.hashKVCommand(), a.defragCommand(), a.migrateCommand(),
 		notInEtcd(a.bboltCommand()), notInEtcd(a.walCommand()), notInEtcd(a.exportV2Command()), notInEtcd(a.salvageCommand()),
-		notInEtcd(a.recoverCommand()), notInEtcd(a.keysCommand()), a.versionCommand(), a.completionCommand(),
+		notInEtcd(a.recoverCommand()), notInEtcd(a.keysCommand()),
+		cli.VersionCommand(a.Name, etcdutlName, version.API, version.Product), cli.CompletionCommand(a.Name),
 	)
 	return root
 }
 
 // notInEtcd marks cmd and its subcommands as commands that etcdutl lacks.
 func notInEtcd(cmd *cobra.Command) *cobra.Command {
-	cmd.Short += " (Not in etcd)"
-	cmd.Long += "\n\nNot in etcd."
 	for _, sub := range cmd.Commands() {
 		notInEtcd(sub)
 	}
-	return cmd
+	return cli.NotInEtcd(cmd)
 }
 
 // flagReader reads flags as the server does, so that a restored member gets the name and the URLs that it starts with.
@@ -58,7 +55,7 @@ func (a *app) flagReader() inputflag.Reader {
 	return inputflag.Reader{
 		Syntax: map[string]input.Syntax{"initial-cluster": input.AsList, "initial-advertise-peer-urls": input.AsAddresses},
 		OnDoubt: func(flag string, doubt input.Doubt) error {
-			plain.Fprintf(a.Stderr, "Warning: --%s is used as given: %s\n", flag, doubt)
+			cli.PrintWarning(a.Stderr, "--%s is used as given: %s", flag, doubt)
 			return nil
 		},
 	}
@@ -70,15 +67,7 @@ func (a *app) normalizeFlags(cmd *cobra.Command, _ []string) error {
 	if f == nil || !strings.Contains(f.Value.String(), ",,") {
 		return nil
 	}
-	plain.Fprintln(cmd.ErrOrStderr(), "Warning: --initial-cluster has an empty item; check that no member is missing")
+	cli.PrintWarning(cmd.ErrOrStderr(), "--initial-cluster has an empty item; check that no member is missing")
 	members := slices.DeleteFunc(strings.Split(f.Value.String(), ","), func(m string) bool { return m == "" })
 	return f.Value.Set(strings.Join(members, ","))
-}
-
-// examples prefixes each example line with the program name.
-func examples(program string, lines ...string) string {
-	for i, line := range lines {
-		lines[i] = "  " + program + " " + line
-	}
-	return strings.Join(lines, "\n")
 }

@@ -1,11 +1,11 @@
 package command
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
+	"quoin.dev/pkg/cli"
 	"quoin.dev/storage/restore"
 	"quoin.dev/utl/internal/salvage"
 )
@@ -22,12 +22,12 @@ func (a *app) salvageCommand() *cobra.Command {
 			"If anything is lost, the revision is raised and earlier revisions are marked compacted, so watchers\n" +
 			"re-list. The output's disk needs free space for up to three times the data, also for a dry run.\n\n" +
 			"Exit codes: 0 if no loss was found, 3 if the salvage succeeded but data may be lost, 1 if it failed.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"salvage --data-dir /var/lib/etcd --output-dir /var/lib/etcd.new",
 			"salvage --data-dir /var/lib/etcd --output-dir /var/lib/etcd.new --snapshot backup.db",
 			"salvage --data-dir /var/lib/etcd --wal-dir /wal/etcd --output-dir /var/lib/etcd.new --output-wal-dir /wal/etcd.new",
 			"salvage --data-dir /var/lib/etcd --dry-run -w json > report.json"),
-		Args: noArgs,
+		Args: cli.NoArgs,
 		RunE: func(*cobra.Command, []string) error { return a.salvage(o) },
 	}
 	fs := cmd.Flags()
@@ -47,30 +47,30 @@ func (a *app) salvage(o salvage.Options) error {
 	const maxBump = 1 << 50
 	switch {
 	case a.writeOut != "simple" && a.writeOut != "json":
-		return exit(badFeature, fmt.Errorf("salvage does not support the output format %q; use simple or json", a.writeOut))
+		return cli.Exit(cli.BadFeature, fmt.Errorf("salvage does not support the output format %q; use simple or json", a.writeOut))
 	case o.DataDir == "":
-		return badArgs("--data-dir must not be empty")
+		return cli.BadArgs("--data-dir must not be empty")
 	case o.OutputDir == "" && !o.DryRun:
-		return badArgs("--output-dir is required, unless --dry-run is set")
+		return cli.BadArgs("--output-dir is required, unless --dry-run is set")
 	case o.BumpRevision < 1 || o.BumpRevision > maxBump:
-		return badArgs(fmt.Sprintf("--bump-revision must be between 1 and %d", int64(maxBump)))
+		return cli.BadArgs(fmt.Sprintf("--bump-revision must be between 1 and %d", int64(maxBump)))
 	}
 	o.LockWait, o.Logger, o.Progress = a.fileOptions().LockWait, a.logger, a.progress
 	ctx, stop := a.interruptible()
 	defer stop()
 	report, err := salvage.Run(ctx, o)
 	if err != nil {
-		return failed(err)
+		return cli.Failed(err)
 	}
 	write := report.WriteText
 	if a.writeOut == "json" {
 		write = report.WriteJSON
 	}
 	if err := write(a.Stdout); err != nil || report.Lossless {
-		return outputError(err)
+		return cli.OutputError(err)
 	}
-	return errLossy
+	return cli.Exit(exitLossy, nil)
 }
 
-// errLossy sets the exit code of a salvage whose report says the rest.
-var errLossy = errors.New("data may be lost")
+// exitLossy is the exit code of a salvage that succeeded, but may have lost data. Its report says the rest.
+const exitLossy cli.Code = 3

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/plain"
 	"quoin.dev/utl/internal/storefile"
@@ -31,10 +32,10 @@ func (a *app) statusCommand() *cobra.Command {
 		Long: "Show the hash, revision, key count, size and storage version of a snapshot, a database file or a\n" +
 			"data directory. The command fails if a snapshot does not match its SHA-256 checksum.\n\n" +
 			"The hash covers all buckets in the database, not only the keys.",
-		Example: examples(a.Name, "snapshot status backup.db", "snapshot status backup.db -w table", "snapshot status default.etcd -w json"),
+		Example: cli.Examples(a.Name, "snapshot status backup.db", "snapshot status backup.db -w table", "snapshot status default.etcd -w json"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return badArgs("snapshot status requires exactly one argument")
+				return cli.BadArgs("snapshot status requires exactly one argument")
 			}
 			p, err := a.printer()
 			if err != nil {
@@ -43,9 +44,9 @@ func (a *app) statusCommand() *cobra.Command {
 			file := storefile.Find(args[0])
 			status, err := storefile.ReadStatus(file, a.fileOptions(), a.progress("reading", fileBytes(file)))
 			if err != nil {
-				return failed(err)
+				return cli.Failed(err)
 			}
-			return outputError(p.Print(status))
+			return cli.OutputError(p.Print(status))
 		},
 	}
 }
@@ -72,7 +73,7 @@ func (a *app) restoreCommand() *cobra.Command {
 			"case, pass --mark-compacted, and set --bump-revision higher than the number of revisions lost.\n" +
 			"Clients then re-list, and no revision number is reused for a different write. A bump of 1000000000\n" +
 			"covers a week at 1500 writes per second.",
-		Example: examples(a.Name,
+		Example: cli.Examples(a.Name,
 			"snapshot restore backup.db --data-dir /var/lib/etcd",
 			"snapshot restore backup.db --data-dir /var/lib/etcd --bump-revision 1000000000 --mark-compacted",
 			"snapshot restore backup.db --data-dir /var/lib/etcd --name a --initial-cluster a=https://10.0.0.1:2380,b=https://10.0.0.2:2380 "+
@@ -80,16 +81,16 @@ func (a *app) restoreCommand() *cobra.Command {
 			"snapshot restore old.etcd/member/snap/db --skip-hash-check --data-dir new.etcd"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return badArgs("snapshot restore requires exactly one argument")
+				return cli.BadArgs("snapshot restore requires exactly one argument")
 			}
 			o.Snapshot, o.Logger, o.Progress = args[0], a.logger, a.progress
 			ctx, stop := a.interruptible()
 			defer stop()
 			err := restore.Run(ctx, o)
 			if errors.Is(err, restore.ErrBump) {
-				return exit(badArguments, err)
+				return cli.Exit(cli.BadArguments, err)
 			}
-			return failed(err)
+			return cli.Failed(err)
 		},
 	}
 	fs := cmd.Flags()
@@ -129,7 +130,7 @@ func (a *app) hashKVCommand() *cobra.Command {
 			"revision. The file is not modified.\n\n" +
 			"This is the hash that `quoinctl endpoint hashkv` reports for a running member. Databases with the\n" +
 			"same hash revision and compact revision must have the same hash.",
-		Example: examples(a.Name, "hashkv backup.db", "hashkv default.etcd/member/snap/db --rev 1000 -w json"),
+		Example: cli.Examples(a.Name, "hashkv backup.db", "hashkv default.etcd/member/snap/db --rev 1000 -w json"),
 		Args:    cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			p, err := a.printer()
@@ -142,9 +143,9 @@ func (a *app) hashKVCommand() *cobra.Command {
 			}
 			hash, err := storefile.ReadHashKV(storefile.Find(args[0]), revision, a.fileOptions())
 			if err != nil {
-				return failed(err)
+				return cli.Failed(err)
 			}
-			return outputError(p.Print(hash))
+			return cli.OutputError(p.Print(hash))
 		},
 	}
 	cmd.Flags().Int64Var(&revision, "rev", 0, "hash up to this revision (0: the latest revision in the file)")

@@ -6,50 +6,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-
-	"quoin.dev/pkg/plain"
 )
-
-// noArgs rejects all positional arguments. Ignoring one could do what the user did not intend.
-func noArgs(cmd *cobra.Command, args []string) error {
-	if len(args) > 0 {
-		return fmt.Errorf("%s takes no arguments, got %q", cmd.CommandPath(), args)
-	}
-	return nil
-}
-
-// ignoreArgs is noArgs for the commands whose arguments etcdutl ignores. It only warns.
-func ignoreArgs(cmd *cobra.Command, args []string) error {
-	if err := noArgs(cmd, args); err != nil {
-		plain.Fprintln(cmd.ErrOrStderr(), "Warning:", err)
-	}
-	return nil
-}
-
-// unknownSubcommand returns an error if the subcommand of a command group is missing or unknown. In both cases cobra would print
-// help and report success, so a script would continue as if the command had run.
-func unknownSubcommand(root *cobra.Command, args []string) (*cobra.Command, error) {
-	group, rest, err := root.Find(args)
-	if err != nil || len(args) == 0 || group.Runnable() {
-		return nil, nil // cobra handles these cases
-	}
-	group.InitDefaultHelpFlag()
-	if help := group.Flags().Lookup("help"); group.ParseFlags(rest) != nil || help.Changed {
-		return nil, nil
-	}
-	words := group.Flags().Args()
-	switch {
-	case len(words) == 0 && root.Name() == etcdutlName: // etcdutl also just prints help here
-		return nil, nil
-	case len(words) == 0:
-		return group, &usageError{fmt.Errorf("%s requires a subcommand", group.CommandPath())}
-	}
-	group.SuggestionsMinimumDistance = 2 // cobra sets it only where it looks for suggestions itself
-	if meant := group.SuggestionsFor(words[0]); len(meant) > 0 {
-		return group, fmt.Errorf("unknown command %q for %q; did you mean %s?", words[0], group.CommandPath(), strings.Join(meant, " or "))
-	}
-	return group, fmt.Errorf("unknown command %q for %q", words[0], group.CommandPath())
-}
 
 // clientCommands lists commands of etcdctl and quoinctl.
 var clientCommands = []string{

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.uber.org/zap"
 
+	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/vfs"
 	"quoin.dev/storage/layout"
@@ -42,7 +43,7 @@ func (a *app) walDumpCommand() *cobra.Command {
 			"This includes raft log entries that were later overwritten. The output stops at the first corrupt\n" +
 			"record.\n\n" +
 			noSecrets,
-		Example: examples(a.Name, "wal dump /var/lib/etcd", "wal dump /var/lib/etcd --type entry --from 1000 --to 1010",
+		Example: cli.Examples(a.Name, "wal dump /var/lib/etcd", "wal dump /var/lib/etcd --type entry --from 1000 --to 1010",
 			"wal dump /srv/wal --type snapshot,state -w json"),
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -52,15 +53,15 @@ func (a *app) walDumpCommand() *cobra.Command {
 			}
 			for _, t := range types {
 				if !slices.Contains(recordTypes, t) {
-					return badArgs("--type takes " + strings.Join(recordTypes, ", ") + "; got " + t)
+					return cli.BadArgs("--type takes " + strings.Join(recordTypes, ", ") + "; got " + t)
 				}
 			}
 			if to > 0 && from > to {
-				return badArgs("--from must not be greater than --to")
+				return cli.BadArgs("--from must not be greater than --to")
 			}
 			dir := memberSubdir(args[0], layout.WAL)
 			if err := checkWALDir(dir); err != nil {
-				return failed(err)
+				return cli.Failed(err)
 			}
 			torn, err := wal.Records(dir, wal.Options{}, func(r wal.Record) error {
 				if a.ctx.Err() != nil {
@@ -140,8 +141,10 @@ func (a *app) walSnapshotsCommand() *cobra.Command {
 			"Each line has the raft index and term, the voting members and learners, and the member list that\n" +
 			"versions before 3.7 read.\n\n" +
 			"To see which snapshots are recorded in the WAL, run `" + a.Name + " wal dump --type snapshot`.",
-		Example: examples(a.Name, "wal snapshots /var/lib/etcd", "wal snapshots /var/lib/etcd/member/snap/0000000000000002-0000000000001234.snap -w json"),
-		Args:    cobra.ExactArgs(1),
+		Example: cli.Examples(a.Name,
+			"wal snapshots /var/lib/etcd",
+			"wal snapshots /var/lib/etcd/member/snap/0000000000000002-0000000000001234.snap -w json"),
+		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			l, err := a.newLister()
 			if err != nil {
@@ -149,7 +152,7 @@ func (a *app) walSnapshotsCommand() *cobra.Command {
 			}
 			files, err := snapFiles(memberSubdir(args[0], layout.Snap))
 			if err != nil {
-				return failed(err)
+				return cli.Failed(err)
 			}
 			var first error // an unreadable file does not stop the listing
 			for _, file := range files {

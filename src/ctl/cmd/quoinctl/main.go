@@ -5,12 +5,11 @@ import (
 	"context"
 	"io"
 	"os"
-	"path/filepath"
-	"strings"
 
 	"google.golang.org/grpc/grpclog"
 
 	"quoin.dev/ctl/command"
+	"quoin.dev/pkg/cli"
 )
 
 // debugVerbosity makes gRPC log the state changes of its connections.
@@ -19,7 +18,7 @@ const debugVerbosity = 4
 func main() {
 	grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard))
 	os.Exit(command.Run(context.Background(), command.Process{
-		Name:   programName(os.Args[0]),
+		Name:   cli.Name(os.Args[0], "quoinctl", "etcdctl"),
 		Args:   os.Args[1:],
 		Env:    os.Environ(),
 		Stdin:  os.Stdin,
@@ -29,12 +28,4 @@ func main() {
 			grpclog.SetLoggerV2(grpclog.NewLoggerV2WithVerbosity(w, io.Discard, io.Discard, debugVerbosity))
 		},
 	}))
-}
-
-// programName is quoinctl, or etcdctl when the program is installed under that name.
-func programName(path string) string {
-	if strings.TrimSuffix(filepath.Base(path), ".exe") == "etcdctl" {
-		return "etcdctl"
-	}
-	return "quoinctl"
 }
