@@ -99,15 +99,6 @@ func (b *backoff) next(limit time.Duration) time.Duration {
 	return time.Duration(*b)
 }
 
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
-}
-
 // stamp returns the time for something that was just received. It rounds up to the stored precision, so that a restore to a time
 // never includes a later write.
 func stamp() time.Time { return time.Now().Truncate(time.Millisecond).Add(time.Millisecond) }

@@ -11,6 +11,7 @@ import (
 
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/backup/internal/increment"
+	"quoin.dev/pkg/sleep"
 )
 
 const (
@@ -49,7 +50,7 @@ func (a *Agent) follow(stop context.Context, sessions chan *session) error {
 			return err
 		}
 		a.report(opIncrement, err)
-		if !sleep(stop, retry.next(min(a.Every, maxFollowBackoff))) {
+		if sleep.For(stop, retry.next(min(a.Every, maxFollowBackoff))) != nil {
 			return nil
 		}
 	}
@@ -245,7 +246,7 @@ func (f *follower) flush(ctx context.Context) error {
 		if !f.makeRoom(ctx, f.session, err) && f.fatal(err) {
 			return err
 		}
-		if f.report(opIncrement, err); !sleep(ctx, retry.next(min(f.Every, maxFollowBackoff))) {
+		if f.report(opIncrement, err); sleep.For(ctx, retry.next(min(f.Every, maxFollowBackoff))) != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"quoin.dev/backup/internal/objstore"
+	"quoin.dev/pkg/sleep"
 )
 
 // maxUnexplainedFailures is how many objects may fail without a refusal before the whole store counts as unavailable.
@@ -51,9 +52,7 @@ func (a *Archive) persist(ctx context.Context, name manifestName, d document) er
 		if err == nil || objstore.Refused(err) || errors.Is(err, objstore.ErrFull) || errors.Is(err, objstore.ErrNoBucket) {
 			return err
 		}
-		select {
-		case <-time.After(min(firstManifestPause<<attempt, lastManifestPause)):
-		case <-ctx.Done():
+		if sleep.For(ctx, min(firstManifestPause<<attempt, lastManifestPause)) != nil {
 			return err
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"quoin.dev/pkg/sleep"
 )
 
 // resumeAttempts bounds the requests in a row that get a broken download no further.
@@ -64,10 +66,7 @@ func (d *download) resume(cause error) error {
 			return err
 		}
 		if d.failures++; d.failures > 1 {
-			select {
-			case <-time.After(firstResumePause << (d.failures - 2)):
-			case <-d.ctx.Done():
-			}
+			_ = sleep.For(d.ctx, firstResumePause<<(d.failures-2))
 		}
 		if cause = d.reopen(); cause == nil {
 			return nil

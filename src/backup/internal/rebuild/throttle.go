@@ -4,6 +4,8 @@ import (
 	"context"
 	"io"
 	"time"
+
+	"quoin.dev/pkg/sleep"
 )
 
 // This file limits the rate of a transfer.
@@ -30,9 +32,5 @@ type writer struct {
 func (w *writer) Write(p []byte) (int, error) {
 	wait := max(time.Until(w.due), -maxCredit) + time.Duration(len(p))*time.Second/time.Duration(w.bytesPerSecond)
 	w.due = time.Now().Add(wait)
-	select {
-	case <-w.ctx.Done():
-	case <-time.After(wait):
-	}
-	return len(p), w.ctx.Err()
+	return len(p), sleep.For(w.ctx, wait)
 }

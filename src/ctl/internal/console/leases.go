@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"quoin.dev/client"
+	"quoin.dev/pkg/sleep"
 )
 
 const (
@@ -58,10 +59,7 @@ func (r *request) followLeases(template string, keys int, ids ...client.LeaseID)
 			return err
 		}
 		r.fill(template, leases)
-		select {
-		case <-r.ctx.Done():
-		case <-time.After(leaseRefresh):
-		}
+		_ = sleep.For(r.ctx, leaseRefresh)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
+	"quoin.dev/pkg/sleep"
 )
 
 // A page that only shows keys falls back to a member's local data when a linearizable read cannot succeed, and says so. A preview
@@ -63,10 +64,8 @@ func (r *request) getCurrent(ctx context.Context, key string, opts []client.OpOp
 // awaitLeaderless returns true when the members have no leader, and false when ctx is done.
 func (c *Console) awaitLeaderless(ctx context.Context) bool {
 	for found := 0; found < leaderlessChecks; {
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, leaderCheckInterval) != nil {
 			return false
-		case <-time.After(leaderCheckInterval):
 		}
 		if status, err := c.client.Status(ctx, ""); err == nil && status.Leader == 0 {
 			found++

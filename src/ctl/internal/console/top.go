@@ -6,6 +6,7 @@ import (
 
 	"quoin.dev/ctl/internal/observe/monitor"
 	"quoin.dev/ctl/internal/observe/top"
+	"quoin.dev/pkg/sleep"
 )
 
 const (
@@ -45,9 +46,7 @@ func (r *request) top() error {
 			report := top.NewReport(sample, order, rows)
 			r.fill("load", data{"Report": report, "Tables": report.Tables(section)})
 		}
-		select {
-		case <-time.After(topInterval):
-		case <-r.ctx.Done():
+		if sleep.For(r.ctx, topInterval) != nil {
 			return nil
 		}
 	}

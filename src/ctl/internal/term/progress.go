@@ -1,7 +1,6 @@
 package term
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"sync"
@@ -96,13 +95,4 @@ func (p *Progress) Waiting(reason string) {
 		p.Detail("waiting")
 		p.Printf("Waiting: %s.", strings.TrimSuffix(reason, "."))
 	}
-}
-
-// Pause waits for d, or until ctx is done.
-func Pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err()
 }

@@ -18,8 +18,8 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/pkg/tlsfiles"
-
 	"quoin.dev/proxy/internal/upstream"
 	"quoin.dev/server/rpc/overload"
 )
@@ -219,7 +219,7 @@ func (c *cluster) watchState(ctx context.Context, changed func(reached bool)) {
 // which has no notification for this; a poll sends no request.
 func (c *cluster) logEndpoints(ctx context.Context, interval time.Duration) {
 	var logged []string
-	for pause(ctx, interval) {
+	for sleep.For(ctx, interval) == nil {
 		if now := slices.Sorted(slices.Values(c.Endpoints())); !slices.Equal(now, logged) {
 			c.log.Info("auto-sync endpoints in use", zap.Strings("endpoints", now))
 			logged = now

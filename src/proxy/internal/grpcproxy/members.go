@@ -16,7 +16,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
 	"quoin.dev/client/naming/endpoints"
-
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/proxy/internal/upstream"
 )
 
@@ -105,7 +105,7 @@ func (s *memberServer) follow(ctx context.Context, manager endpoints.Manager, lo
 				s.update(updates)
 			}
 		}
-		if !pause(ctx, registerPause) {
+		if sleep.For(ctx, registerPause) != nil {
 			return
 		}
 	}
@@ -131,7 +131,7 @@ func (s *memberServer) register(ctx context.Context, c *client.Client, manager e
 			return
 		}
 		log.Warn("failed to register this proxy; retrying", zap.String("prefix", prefix), zap.Error(err))
-		if !pause(ctx, registerPause) {
+		if sleep.For(ctx, registerPause) != nil {
 			return
 		}
 	}
@@ -164,16 +164,4 @@ func (s *memberServer) registerOnce(ctx context.Context, c *client.Client, manag
 	for range renewals { // until ctx ends or the lease expires
 	}
 	return errLeaseLost
-}
-
-// pause sleeps for d. It returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

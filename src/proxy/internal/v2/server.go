@@ -20,6 +20,7 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/client"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/proxy/internal/upstream"
 	"quoin.dev/server/rpc/overload"
 	"quoin.dev/storage/v2layout"
@@ -150,10 +151,7 @@ func (s *Server) sweep() {
 			return
 		}
 		s.Logger.Warn("failed to log in to clean up expired directories; retrying", zap.String("user", s.User), zap.Error(err))
-		select {
-		case <-s.ctx.Done():
-		case <-time.After(10 * time.Second):
-		}
+		_ = sleep.For(s.ctx, 10*time.Second)
 	}
 }
 

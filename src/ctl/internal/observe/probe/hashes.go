@@ -11,8 +11,8 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/ctl/internal/observe/diagnosis"
-	"quoin.dev/ctl/internal/term"
 	"quoin.dev/pkg/human"
+	"quoin.dev/pkg/sleep"
 )
 
 // MaxHashBytes is the largest database, by its size in use, that is hashed without ForceHash. A hash reads the whole store, and an
@@ -110,7 +110,7 @@ func hashReplicas(ctx context.Context, replicas []replica) hashes {
 	result, retry := hashAt(ctx, replicas, revision)
 	suspected := result.differ()
 	for attempt := 1; attempt < hashAttempts && (retry || suspected) && ctx.Err() == nil; attempt++ {
-		_ = term.Pause(ctx, hashPause)
+		_ = sleep.For(ctx, hashPause)
 		replicas = askAll(replicas, func(_ int, m replica) replica { return replica{m.client, cmp.Or(m.sample(ctx), m.status)} })
 		previous := revision
 		revision = commonRevision(replicas)

@@ -8,6 +8,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/observe/diagnosis"
+	"quoin.dev/pkg/sleep"
 )
 
 // A member that has just restarted may respond before its peers have dialed it again. How long such a link has been down
@@ -45,10 +46,8 @@ func (p *Prober) awaitLinks(f *diagnosis.Facts) {
 // pollLinks updates m.Network until no link is pending, or ctx ends.
 func pollLinks(ctx context.Context, c *client.Client, m diagnosis.Member, pending func(diagnosis.Link) bool) {
 	for slices.ContainsFunc(m.Network.Links, pending) {
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, linkPoll) != nil {
 			return
-		case <-time.After(linkPoll):
 		}
 		_, report, err := statusWithDetails(ctx, c)
 		if err == nil && report.member == m.Listed.GetID() { // behind a load balancer, another member may respond

@@ -10,7 +10,7 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
-	"quoin.dev/ctl/internal/term"
+	"quoin.dev/pkg/sleep"
 )
 
 // loginBackoff is the pause after a rejected password. Each attempt costs the member a password hash and a log line.
@@ -53,7 +53,7 @@ func (p *Prober) login() (refusals []probeResult) {
 		if refusals = p.tryLogin(); p.warm || !slices.ContainsFunc(refusals, leaderless) || time.Now().After(deadline) {
 			return refusals
 		}
-		_ = term.Pause(p.cfg.Context, hedgeDelay)
+		_ = sleep.For(p.cfg.Context, hedgeDelay)
 	}
 }
 

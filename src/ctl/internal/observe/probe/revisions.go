@@ -9,7 +9,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/observe/diagnosis"
-	"quoin.dev/ctl/internal/term"
+	"quoin.dev/pkg/sleep"
 )
 
 const (
@@ -122,7 +122,7 @@ func (m replica) revisionAfter(ctx context.Context, index uint64) int64 {
 			}
 			return s.GetHeader().GetRevision()
 		}
-		_ = term.Pause(ctx, catchUpPause)
+		_ = sleep.For(ctx, catchUpPause)
 	}
 	return 0
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"quoin.dev/client"
+	"quoin.dev/pkg/sleep"
 )
 
 // maxErrors limits how many distinct error messages are counted separately.
@@ -76,12 +77,7 @@ func (l *Load) pace(ctx context.Context, start time.Time, begin chan<- struct{})
 	for n := 0; l.Count == 0 || n < l.Count; n++ {
 		if l.Rate > 0 {
 			due := start.Add(time.Duration(n+1) * time.Second / time.Duration(l.Rate))
-			if wait := time.Until(due); wait > 0 {
-				select {
-				case <-time.After(wait):
-				case <-ctx.Done():
-				}
-			}
+			_ = sleep.For(ctx, time.Until(due))
 		}
 		if ctx.Err() != nil {
 			return

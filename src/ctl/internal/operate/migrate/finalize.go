@@ -11,6 +11,7 @@ import (
 	"quoin.dev/ctl/internal/observe/diagnosis"
 	"quoin.dev/ctl/internal/operate/admin"
 	"quoin.dev/ctl/internal/term"
+	"quoin.dev/pkg/sleep"
 )
 
 const (
@@ -117,7 +118,7 @@ func confirm(ctx context.Context, cluster Finalizer, p *term.Progress) error {
 			return fmt.Errorf("the migration is finalized, but not confirmed (%w); check the cluster's status, then run the same command again", err)
 		}
 		p.Detail("%v", err)
-		if err := term.Pause(ctx, pollInterval); err != nil {
+		if err := sleep.For(ctx, pollInterval); err != nil {
 			return err
 		}
 	}

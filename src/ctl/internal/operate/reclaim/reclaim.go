@@ -16,6 +16,7 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/operate/admin"
 	"quoin.dev/ctl/internal/term"
+	"quoin.dev/pkg/sleep"
 )
 
 const (
@@ -125,7 +126,7 @@ func (r *reclaimer) compact(ctx context.Context, p *term.Progress, revision int6
 	// The other members delete in the background, and no request waits for that.
 	for r.refresh(ctx); ; {
 		before := r.totalInUse()
-		if err := term.Pause(ctx, settleInterval); err != nil {
+		if err := sleep.For(ctx, settleInterval); err != nil {
 			return err
 		}
 		if r.refresh(ctx); r.totalInUse() >= before {

@@ -10,6 +10,7 @@ import (
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/ctl/internal/operate/admin"
 	"quoin.dev/ctl/internal/term"
+	"quoin.dev/pkg/sleep"
 )
 
 const (
@@ -53,7 +54,7 @@ func (r *replacer) retry(ctx context.Context, p *term.Progress, timeout time.Dur
 		default:
 			return err
 		}
-		if err := term.Pause(ctx, pollInterval); err != nil {
+		if err := sleep.For(ctx, pollInterval); err != nil {
 			return err
 		}
 	}

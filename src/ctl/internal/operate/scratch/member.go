@@ -13,7 +13,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/operate/admin"
-	"quoin.dev/ctl/internal/term"
+	"quoin.dev/pkg/sleep"
 )
 
 const (
@@ -108,7 +108,7 @@ func connect(ctx context.Context, cfg client.Config) (*client.Client, error) {
 			return c, nil
 		}
 		c.Close()
-		if !late && !admin.Transient(err) || term.Pause(ctx, pollInterval) != nil {
+		if !late && !admin.Transient(err) || sleep.For(ctx, pollInterval) != nil {
 			return nil, fmt.Errorf("the scratch member does not serve reads: %v", err)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"quoin.dev/api/mvccpb"
 	"quoin.dev/client"
+	"quoin.dev/pkg/sleep"
 )
 
 // sweepRetryDelay is the delay after a failed sweep, for instance while the cluster is unreachable.
@@ -27,10 +28,7 @@ func (s *Store) Sweep(ctx context.Context, log *zap.Logger) {
 			log.Warn("failed to clean up expired directories; retrying", zap.Error(err))
 			known = reason
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(sweepRetryDelay):
-		}
+		_ = sleep.For(ctx, sweepRetryDelay)
 	}
 }
 

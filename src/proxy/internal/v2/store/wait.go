@@ -8,6 +8,7 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
+	"quoin.dev/pkg/sleep"
 )
 
 // Waiter delivers changes in order.
@@ -107,7 +108,7 @@ func (w *Waiter) Next(ctx context.Context) (*Event, error) {
 			return nil, ctx.Err()
 		case !open || rpctypes.Error(err) == rpctypes.ErrNoLeader: // retry on another member
 			w.Close()
-			if err := pause(ctx); err != nil {
+			if err := sleep.For(ctx, retryDelay); err != nil {
 				return nil, err
 			}
 			continue
@@ -128,15 +129,8 @@ func (w *Waiter) Next(ctx context.Context) (*Event, error) {
 	return e, nil
 }
 
-// pause backs off so that a member without a leader is not retried at once.
-func pause(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(100 * time.Millisecond):
-		return nil
-	}
-}
+// retryDelay keeps a member without a leader from being retried at once.
+const retryDelay = 100 * time.Millisecond
 
 // Close ends the wait.
 func (w *Waiter) Close() {
