@@ -1,4 +1,4 @@
-// Package sleep waits for a duration unless a context ends first.
+// Package sleep waits for a duration unless a context ends first, and repeats a call at an interval.
 package sleep
 
 import (

@@ -10,6 +10,7 @@ import (
 
 	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/human"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/storage/backend"
 	"quoin.dev/utl/internal/storefile"
 )
@@ -60,7 +61,8 @@ func (a *app) defrag(dir string) error {
 		a.logger.Info("defragmenting", zap.String("path", db),
 			zap.Int64("current-db-size-bytes", now.Bytes), zap.String("current-db-size", human.Bytes(uint64(now.Bytes))),
 			zap.Int64("current-db-size-in-use-bytes", now.InUseBytes), zap.String("current-db-size-in-use", human.Bytes(uint64(now.InUseBytes))))
-		stop = pollFileSize(temp, a.progress("copying", now.InUseBytes))
+		report := a.progress("copying", now.InUseBytes)
+		stop = sleep.Every(time.Second, func() { report(fileBytes(temp)) })
 	})
 	stop()
 	if err != nil {
@@ -73,22 +75,4 @@ func (a *app) defrag(dir string) error {
 		zap.Int64("current-db-size-in-use-bytes", after.InUseBytes), zap.String("current-db-size-in-use", human.Bytes(uint64(after.InUseBytes))),
 		zap.Duration("took", time.Since(start)))
 	return nil
-}
-
-// pollFileSize calls report with the file's size every second until stop is called.
-func pollFileSize(path string, report func(int64)) (stop func()) {
-	ended, done := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(done)
-		for tick := time.NewTicker(time.Second); ; {
-			select {
-			case <-tick.C:
-				report(fileBytes(path))
-			case <-ended:
-				tick.Stop()
-				return
-			}
-		}
-	}()
-	return func() { close(ended); <-done }
 }

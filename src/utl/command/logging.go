@@ -21,22 +21,7 @@ func newLogger(w io.Writer) *zap.Logger {
 	return zap.New(zapcore.NewCore(encoder, zapcore.Lock(zapcore.AddSync(plain.Writer{To: w})), zapcore.InfoLevel), zap.AddCaller())
 }
 
-// progressInterval is how often a long operation logs its progress. A shorter operation logs none.
-const progressInterval = 5 * time.Second
-
 // progress returns a callback that logs the progress of the named operation. The callback is not safe for concurrent use.
 func (a *app) progress(what string, totalBytes int64) func(doneBytes int64) {
-	next := time.Now().Add(progressInterval)
-	return func(done int64) {
-		now := time.Now()
-		if now.Before(next) {
-			return
-		}
-		next = now.Add(progressInterval)
-		fields := []zap.Field{zap.String("done", human.Bytes(uint64(done)))}
-		if totalBytes > 0 {
-			fields = append(fields, zap.String("of", human.Bytes(uint64(totalBytes))), zap.Int64("percent", 100*done/totalBytes))
-		}
-		a.logger.Info(what, fields...)
-	}
+	return human.ByteProgress(a.logger, what, totalBytes)
 }

@@ -104,7 +104,7 @@ func (j *fullJob) transfer(ctx context.Context, path string) error {
 	defer snapshot.Close()
 	id := catalog.NewEntry(stamp(), 0, 0)
 	j.copy.Entry = id
-	step := rebuild.StartProgress(j.Log, "making a full copy", j.expectedBytes)
+	step := human.StartProgress(j.Log, "making a full copy", j.expectedBytes)
 	defer step.Stop()
 	g, ctx := errgroup.WithContext(ctx)
 	context.AfterFunc(ctx, j.abort)

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"quoin.dev/pkg/human"
 	"quoin.dev/pkg/vfs"
 	"quoin.dev/storage/backend"
 )
@@ -80,7 +81,7 @@ func (j *Job) appendChecksum(path string, size int64) (err error) {
 	if err := f.Truncate(size); err != nil {
 		return err
 	}
-	step, sum := StartProgress(j.Log, "computing the checksum", size), sha256.New()
+	step, sum := human.StartProgress(j.Log, "computing the checksum", size), sha256.New()
 	defer step.Stop()
 	if _, err := io.Copy(io.MultiWriter(sum, step), f); err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/pkg/human"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
 )
@@ -20,7 +21,7 @@ func (j *Job) fit(ctx context.Context, b *backend.Backend) error {
 	if j.trial || worstBytes <= j.quotaBytes/2 || j.appendedBytes == 0 && !j.nearQuota(j.Plan.Copy.Bytes) {
 		return nil
 	}
-	defer StartProgress(j.Log, "compacting the database", 0).Stop()
+	defer human.StartProgress(j.Log, "compacting the database", 0).Stop()
 	target := j.Plan.Revision
 	if j.bumped { // the restore marks all revisions compacted
 		_, err := j.shrink(ctx, b, target+1)

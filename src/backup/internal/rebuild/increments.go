@@ -14,6 +14,7 @@ import (
 	"quoin.dev/backup/internal/archive"
 	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/backup/internal/increment"
+	"quoin.dev/pkg/human"
 	"quoin.dev/storage/backend"
 )
 
@@ -71,7 +72,7 @@ func (r *router) obstacle(revision int64) error {
 type replay struct {
 	*router
 	db      *backend.Backend
-	step    *Progress
+	step    *human.Progress
 	applied int64
 	digest  increment.Digest // of the rows at applied; may be unknown
 }
@@ -82,7 +83,7 @@ var errUnusable = errors.New("unusable increment")
 // apply appends the increments of a route, or others in place of those that fail.
 func (r *router) apply(ctx context.Context, b *backend.Backend, route []archive.Increment) (err error) {
 	c := r.Plan.Copy
-	p := &replay{router: r, db: b, step: StartProgress(r.Log, "applying increments", r.Plan.Revision-c.Last), applied: c.Last}
+	p := &replay{router: r, db: b, step: human.StartProgress(r.Log, "applying increments", r.Plan.Revision-c.Last), applied: c.Last}
 	defer p.step.Stop()
 	if r.copyCompacted < c.Last { // otherwise some rows may be gone
 		if p.digest, err = LastDigest(b, c.Last); err != nil {

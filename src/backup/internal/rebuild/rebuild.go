@@ -17,6 +17,7 @@ import (
 
 	"quoin.dev/backup/internal/archive"
 	"quoin.dev/backup/internal/catalog"
+	"quoin.dev/pkg/human"
 	"quoin.dev/pkg/vfs"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
@@ -124,7 +125,7 @@ func (j *Job) database(ctx context.Context, path string) (*backend.Backend, erro
 }
 
 func (j *Job) open(path string) (*backend.Backend, error) {
-	defer StartProgress(j.Log, "checking pages", 0).Stop()
+	defer human.StartProgress(j.Log, "checking pages", 0).Stop()
 	return backend.Open(backend.Options{Path: path, PendingBytes: pendingBytes, FreelistArray: true, NoSync: j.trial})
 }
 
@@ -152,7 +153,7 @@ func (j *Job) download(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	step := StartProgress(j.Log, "downloading the full copy", j.Plan.Copy.Bytes)
+	step := human.StartProgress(j.Log, "downloading the full copy", j.Plan.Copy.Bytes)
 	defer step.Stop()
 	w := io.MultiWriter(&vfs.WriteBehind{File: f}, step, Throttle(ctx, j.MaxBytesPerSecond))
 	return errors.Join(j.Archive.Download(ctx, j.Plan.Copy, w), f.Close())
@@ -179,7 +180,7 @@ func (j *Job) checkCopy(b *backend.Backend) error {
 
 // checkRows decodes every row, compares the hash and adds missing leases.
 func (j *Job) checkRows(ctx context.Context, b *backend.Backend, tempDir string) error {
-	defer StartProgress(j.Log, "checking rows", 0).Stop()
+	defer human.StartProgress(j.Log, "checking rows", 0).Stop()
 	leases := map[int64]struct{}{}
 	survey, err := mvcc.NewSurvey(ctx, b, mvcc.SurveyOptions{
 		Revision: j.Plan.Revision, TempDir: tempDir, Leased: func(id int64) { leases[id] = struct{}{} },

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"quoin.dev/pkg/plain"
+	"quoin.dev/pkg/sleep"
 )
 
 const (
@@ -33,32 +34,18 @@ func (r *Runner) Track(work func(*Progress) error) error {
 	p := &Progress{runner: r, start: time.Now()}
 	p.Detail("working")
 	p.line = StartProgress(r.Err, p.describe)
-	stop := make(chan struct{})
-	var beating sync.WaitGroup
 	if p.line == nil {
-		beating.Go(func() { p.heartbeat(stop) })
+		stop := sleep.Every(heartbeatInterval, p.heartbeat)
+		defer stop()
 	}
-	defer func() {
-		close(stop)
-		beating.Wait()
-		p.line.Stop()
-	}()
+	defer func() { p.line.Stop() }() // Verbatim replaces the line
 	return work(p)
 }
 
-func (p *Progress) heartbeat(stop <-chan struct{}) {
-	tick := time.NewTicker(heartbeatInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-stop:
-			return
-		case <-tick.C:
-			p.mu.Lock()
-			plain.Fprintln(p.runner.Err, p.describe(0))
-			p.mu.Unlock()
-		}
-	}
+func (p *Progress) heartbeat() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	plain.Fprintln(p.runner.Err, p.describe(0))
 }
 
 func (p *Progress) describe(time.Duration) string {

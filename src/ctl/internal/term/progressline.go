@@ -3,11 +3,13 @@ package term
 import (
 	"io"
 	"os"
+	"sync"
 	"time"
 
 	"golang.org/x/term"
 
 	"quoin.dev/pkg/plain"
+	"quoin.dev/pkg/sleep"
 )
 
 // This file shows the progress of a long operation in one terminal line, which it erases at the end.
@@ -18,10 +20,13 @@ const interval = 200 * time.Millisecond
 // erase goes to the beginning of the line and clears it.
 const erase = "\r\x1b[K"
 
-// ProgressLine is an active progress line. A nil *Line is valid and shows no progress.
+// ProgressLine is an active progress line. A nil *ProgressLine is valid and shows no progress.
 type ProgressLine struct {
-	stop, stopped chan struct{}
-	texts         chan string // to be written above the line
+	terminal    io.Writer
+	stopDrawing func()
+
+	mu    sync.Mutex // guards shown, and keeps lines whole
+	shown bool
 }
 
 // StartProgress periodically shows describe(elapsed) until Stop is called. It returns nil if w is not a terminal, so that scripts see
@@ -31,7 +36,7 @@ func StartProgress(w io.Writer, describe func(elapsed time.Duration) string) *Pr
 	if !ok || !term.IsTerminal(int(f.Fd())) {
 		return nil
 	}
-	return show(w, time.Tick(interval), describe, func() int {
+	return show(w, describe, func() int {
 		columns, _, err := term.GetSize(int(f.Fd()))
 		if err != nil {
 			return 80
@@ -40,48 +45,46 @@ func StartProgress(w io.Writer, describe func(elapsed time.Duration) string) *Pr
 	})
 }
 
-// Stop clears the line. Nothing is written after it returns.
+// Stop clears the line. It is not redrawn after Stop returns.
 func (l *ProgressLine) Stop() {
-	if l != nil {
-		close(l.stop)
-		<-l.stopped
+	if l == nil {
+		return
 	}
+	l.stopDrawing()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.clear()
 }
 
-// Print writes text above the progress line. w must be the writer that was passed to Start.
+// Print writes text above the progress line. w must be the writer that was passed to StartProgress.
 func (l *ProgressLine) Print(w io.Writer, text string) {
 	if l != nil {
-		select {
-		case l.texts <- text:
-			return
-		case <-l.stopped:
-		}
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.clear()
 	}
 	plain.Fprintln(w, text)
 }
 
-// show redraws the line on each tick, truncated to the terminal width.
-func show(w io.Writer, tick <-chan time.Time, describe func(time.Duration) string, columns func() int) *ProgressLine {
-	l := &ProgressLine{make(chan struct{}), make(chan struct{}), make(chan string)}
+// clear erases the line if it is shown. The caller holds mu.
+func (l *ProgressLine) clear() {
+	if l.shown {
+		plain.Fprintf(l.terminal, erase)
+		l.shown = false
+	}
+}
+
+// show redraws the line at each interval, truncated to the terminal width.
+func show(w io.Writer, describe func(time.Duration) string, columns func() int) *ProgressLine {
+	l := &ProgressLine{terminal: w}
 	start := time.Now()
-	go func() {
-		defer close(l.stopped)
-		shown := false
-		for {
-			select {
-			case <-tick:
-				plain.Fprintf(w, erase+"%s", cut(plain.Line(describe(time.Since(start))), columns()-1))
-				shown = true
-			case text := <-l.texts:
-				plain.Fprintf(w, erase+"%s\n", text)
-			case <-l.stop:
-				if shown {
-					plain.Fprintf(w, erase)
-				}
-				return
-			}
-		}
-	}()
+	l.stopDrawing = sleep.Every(interval, func() {
+		text := cut(plain.Line(describe(time.Since(start))), columns()-1)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		plain.Fprintf(w, erase+"%s", text)
+		l.shown = true
+	})
 	return l
 }
 
