@@ -19,6 +19,7 @@ import (
 
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client/internal/balance"
+	"quoin.dev/pkg/logutil"
 	"quoin.dev/pkg/vtcodec"
 )
 
@@ -123,7 +124,7 @@ func newLogger(cfg *zap.Config) (*zap.Logger, error) {
 	std.Level = zap.NewAtomicLevelAt(level)
 	std.Sampling = nil
 	std.DisableStacktrace = true
-	std.EncoderConfig.EncodeTime = zapcore.TimeEncoderOfLayout("2006-01-02T15:04:05.999999Z0700")
+	std.EncoderConfig = logutil.NewEncoderConfig()
 	lg, err := std.Build()
 	if err == nil && levelErr != nil {
 		lg.Warn("invalid log level; using info", zap.Error(levelErr))

@@ -17,6 +17,7 @@ import (
 	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/human"
 	"quoin.dev/pkg/input/inputflag"
+	"quoin.dev/pkg/logutil"
 	"quoin.dev/pkg/plain"
 )
 
@@ -115,7 +116,7 @@ func (a *app) keygenCommand() *cobra.Command {
 }
 
 func newLogger(w io.Writer) *zap.Logger {
-	cfg := zap.NewProductionEncoderConfig()
+	cfg := logutil.NewEncoderConfig()
 	cfg.EncodeTime = func(t time.Time, out zapcore.PrimitiveArrayEncoder) { out.AppendString(formatTime(t)) }
 	cfg.EncodeDuration = func(d time.Duration, out zapcore.PrimitiveArrayEncoder) {
 		out.AppendString(d.Round(time.Millisecond).String())

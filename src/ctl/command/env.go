@@ -14,6 +14,7 @@ import (
 	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/input/inputflag"
+	"quoin.dev/pkg/logutil"
 	"quoin.dev/pkg/plain"
 )
 
@@ -114,9 +115,8 @@ func redact(name, value string) string {
 
 // envLogger returns a logger that writes JSON lines to stderr. Its Fatal does not exit, so Run still decides the exit code.
 func (a *app) envLogger() *zap.Logger {
-	encoder := zap.NewProductionEncoderConfig()
-	encoder.EncodeTime = zapcore.TimeEncoderOfLayout("2006-01-02T15:04:05.999999Z0700")
-	return zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(encoder), zapcore.AddSync(a.Stderr), zap.InfoLevel),
+	encoder := zapcore.NewJSONEncoder(logutil.NewEncoderConfig())
+	return zap.New(zapcore.NewCore(encoder, zapcore.AddSync(a.Stderr), zap.InfoLevel),
 		zap.AddCaller(), zap.WithFatalHook(noExitHook{}))
 }
 

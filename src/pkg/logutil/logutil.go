@@ -23,16 +23,12 @@ var (
 	DefaultLogLevel  = "info"
 )
 
-// timeLayout has microseconds, and the offset of the time zone without a colon.
-const timeLayout = "2006-01-02T15:04:05.000000Z0700"
+// TimeLayout is the ts field of a line. It has microseconds, and the offset of the time zone without a colon.
+const TimeLayout = "2006-01-02T15:04:05.000000Z0700"
 
-// DefaultZapLoggerConfig writes JSON lines at level info and above to stderr. Each second it logs the first 100 identical
-// messages and then every 100th. Copies share its Level.
-var DefaultZapLoggerConfig = zap.Config{
-	Level:    zap.NewAtomicLevelAt(ConvertToZapLevel(DefaultLogLevel)),
-	Sampling: &zap.SamplingConfig{Initial: 100, Thereafter: 100},
-	Encoding: DefaultLogFormat,
-	EncoderConfig: zapcore.EncoderConfig{
+// NewEncoderConfig returns the field names and formats of the server's log lines. etcd's package lacks it.
+func NewEncoderConfig() zapcore.EncoderConfig {
+	return zapcore.EncoderConfig{
 		TimeKey:        "ts",
 		LevelKey:       "level",
 		NameKey:        "logger",
@@ -41,10 +37,19 @@ var DefaultZapLoggerConfig = zap.Config{
 		StacktraceKey:  "stacktrace",
 		LineEnding:     zapcore.DefaultLineEnding,
 		EncodeLevel:    zapcore.LowercaseLevelEncoder,
-		EncodeTime:     zapcore.TimeEncoderOfLayout(timeLayout),
+		EncodeTime:     zapcore.TimeEncoderOfLayout(TimeLayout),
 		EncodeDuration: zapcore.StringDurationEncoder,
 		EncodeCaller:   zapcore.ShortCallerEncoder,
-	},
+	}
+}
+
+// DefaultZapLoggerConfig writes JSON lines at level info and above to stderr. Each second it logs the first 100 identical
+// messages and then every 100th. Copies share its Level.
+var DefaultZapLoggerConfig = zap.Config{
+	Level:            zap.NewAtomicLevelAt(ConvertToZapLevel(DefaultLogLevel)),
+	Sampling:         &zap.SamplingConfig{Initial: 100, Thereafter: 100},
+	Encoding:         DefaultLogFormat,
+	EncoderConfig:    NewEncoderConfig(),
 	OutputPaths:      []string{"stderr"},
 	ErrorOutputPaths: []string{"stderr"},
 }

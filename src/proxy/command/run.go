@@ -16,6 +16,7 @@ import (
 	"quoin.dev/pkg/human"
 	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/input/inputflag"
+	"quoin.dev/pkg/logutil"
 	"quoin.dev/proxy/internal/stopsignal"
 )
 
@@ -113,11 +114,10 @@ func (a *app) serverLogger(debug bool, args []string) *zap.Logger {
 
 // logger writes lines of JSON to stderr, as a member does.
 func (a *app) logger(debug bool) *zap.Logger {
-	settings := zap.NewProductionEncoderConfig()
-	settings.EncodeTime = zapcore.TimeEncoderOfLayout("2006-01-02T15:04:05.000000Z0700")
+	encoder := zapcore.NewJSONEncoder(logutil.NewEncoderConfig())
 	level := zap.InfoLevel
 	if debug {
 		level = zap.DebugLevel
 	}
-	return zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(settings), zapcore.Lock(zapcore.AddSync(a.Stderr)), level))
+	return zap.New(zapcore.NewCore(encoder, zapcore.Lock(zapcore.AddSync(a.Stderr)), level))
 }

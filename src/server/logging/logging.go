@@ -9,10 +9,12 @@ import (
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+
+	"quoin.dev/pkg/logutil"
 )
 
 // TimeLayout is the ts field of every line.
-const TimeLayout = "2006-01-02T15:04:05.999999Z0700"
+const TimeLayout = logutil.TimeLayout
 
 // Names of outputs that are not file paths.
 const (
@@ -102,19 +104,7 @@ func parseLevel(s string) (zapcore.Level, error) {
 }
 
 func newEncoder(format string) (zapcore.Encoder, error) {
-	c := zapcore.EncoderConfig{
-		TimeKey:        "ts",
-		LevelKey:       "level",
-		NameKey:        "logger",
-		CallerKey:      "caller",
-		MessageKey:     "msg",
-		StacktraceKey:  "stacktrace",
-		LineEnding:     zapcore.DefaultLineEnding,
-		EncodeLevel:    zapcore.LowercaseLevelEncoder,
-		EncodeTime:     zapcore.TimeEncoderOfLayout(TimeLayout),
-		EncodeDuration: zapcore.StringDurationEncoder,
-		EncodeCaller:   zapcore.ShortCallerEncoder,
-	}
+	c := logutil.NewEncoderConfig()
 	switch format {
 	case "", "json":
 		return zapcore.NewJSONEncoder(c), nil

@@ -8,16 +8,15 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"quoin.dev/pkg/human"
+	"quoin.dev/pkg/logutil"
 	"quoin.dev/pkg/plain"
 )
 
 // newLogger returns a logger in etcdutl's format: time, level, caller, message and fields, separated by tabs.
 func newLogger(w io.Writer) *zap.Logger {
-	encoder := zapcore.NewConsoleEncoder(zapcore.EncoderConfig{
-		TimeKey: "ts", LevelKey: "level", CallerKey: "caller", MessageKey: "msg", LineEnding: "\n",
-		EncodeLevel: zapcore.LowercaseLevelEncoder, EncodeCaller: zapcore.ShortCallerEncoder, EncodeDuration: zapcore.StringDurationEncoder,
-		EncodeTime: func(t time.Time, out zapcore.PrimitiveArrayEncoder) { out.AppendString(t.UTC().Format(time.RFC3339)) },
-	})
+	cfg := logutil.NewEncoderConfig()
+	cfg.EncodeTime = func(t time.Time, out zapcore.PrimitiveArrayEncoder) { out.AppendString(t.UTC().Format(time.RFC3339)) }
+	encoder := zapcore.NewConsoleEncoder(cfg)
 	return zap.New(zapcore.NewCore(encoder, zapcore.Lock(zapcore.AddSync(plain.Writer{To: w})), zapcore.InfoLevel), zap.AddCaller())
 }
 
