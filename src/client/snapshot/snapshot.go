@@ -40,7 +40,7 @@ func SaveWithVersion(ctx context.Context, lg *zap.Logger, cfg client.Config, dbP
 	begin := time.Now()
 	// The status is optional: a proxy or a permission may withhold it. If the member is unreachable, the next request fails too.
 	status, statusErr := c.Status(ctx, "")
-	if statusErr == nil && neverHadData(ctx, c, status) {
+	if statusErr == nil && NeverHadData(ctx, c, status) {
 		return "", fmt.Errorf("member %x has never had a leader and holds no data; take the snapshot from another member", status.Header.MemberId)
 	}
 	resp, err := c.SnapshotWithVersion(ctx)
@@ -65,10 +65,10 @@ func SaveWithVersion(ctx context.Context, lg *zap.Logger, cfg client.Config, dbP
 	return resp.Version, nil
 }
 
-// neverHadData recognizes an empty member that has never had a leader. etcd does not refuse its snapshot. The first leader has term
+// NeverHadData recognizes an empty member that has never had a leader. etcd does not refuse its snapshot. The first leader has term
 // 2, but without pre-vote the term also grows while there is none. That leader sets a storage version only from cluster version 3.6
 // on. In any version, it commits more than the entries that add the initial members.
-func neverHadData(ctx context.Context, c *client.Client, s *client.StatusResponse) bool {
+func NeverHadData(ctx context.Context, c *client.Client, s *client.StatusResponse) bool {
 	if s.GetHeader() == nil || s.Header.Revision > 1 || s.Leader != 0 {
 		return false
 	}

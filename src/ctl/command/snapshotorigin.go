@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"quoin.dev/client"
+	"quoin.dev/client/snapshot"
 	"quoin.dev/pkg/plain"
 )
 
@@ -24,24 +25,10 @@ type snapshotOrigin struct {
 // not. If the status is not available, the snapshot request decides.
 func (o *snapshotOrigin) check(ctx context.Context, c *client.Client) error {
 	o.before, o.err = c.Status(ctx, "")
-	if s := o.before; neverHadData(ctx, c, s) {
+	if s := o.before; snapshot.NeverHadData(ctx, c, s) {
 		return fmt.Errorf("member %x has never had a leader and holds no data: take the snapshot from another member", s.Header.MemberId)
 	}
 	return nil
-}
-
-// neverHadData recognizes an empty member that has never had a leader. etcd does not refuse its snapshot. The first leader has term
-// 2, but without pre-vote the term also grows while there is none. That leader sets a storage version only from cluster version 3.6
-// on. In any version, it commits more than the entries that add the initial members.
-func neverHadData(ctx context.Context, c *client.Client, s *client.StatusResponse) bool {
-	if s.GetHeader() == nil || s.Header.Revision > 1 || s.Leader != 0 {
-		return false
-	}
-	if s.RaftTerm <= 1 || s.StorageVersion != "" {
-		return s.RaftTerm <= 1
-	}
-	list, _ := c.MemberList(ctx, client.WithSerializable()) // without it, only an empty log is proof
-	return s.RaftAppliedIndex <= uint64(len(list.GetMembers()))
 }
 
 // opened is called when the first part of the snapshot has arrived.
