@@ -102,7 +102,7 @@ func (c *Client) tlsSettings() func() *tls.Config {
 	return func() *tls.Config { return settings }
 }
 
-// dial opens the connection for an address in the form of endpoint.Endpoint.DialTarget.
+// dial opens the connection for an address from the resolver: host:port, or unix:path.
 func (c *Client) dial(ctx context.Context, address string) (net.Conn, error) {
 	network := "tcp"
 	if path, ok := strings.CutPrefix(address, "unix:"); ok {

@@ -11,7 +11,7 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/client"
-	keydiff "quoin.dev/ctl/internal/keys"
+	"quoin.dev/ctl/internal/keys"
 	"quoin.dev/ctl/internal/observe/diagnosis"
 )
 
@@ -55,7 +55,7 @@ type Printer interface {
 	Revoke(client.LeaseID, *client.LeaseRevokeResponse) error
 	KeepAlive(*client.LeaseKeepAliveResponse) error
 	// TimeToLive lists the keys of the lease when they were asked for.
-	TimeToLive(r *client.LeaseTimeToLiveResponse, keys bool) error
+	TimeToLive(r *client.LeaseTimeToLiveResponse, withKeys bool) error
 	Leases(*client.LeaseLeasesResponse) error
 	MemberList(*pb.MemberListResponse) error
 	// MemberAdd prints how to start the new member with the given name and peer URLs.
@@ -80,8 +80,8 @@ type Printer interface {
 	Verdict(Verdict) error
 
 	// Difference writes one key that differs, with its values if they were read.
-	Difference(c keydiff.Change, values bool) error
-	TreeNode(keydiff.TreeNode) error
+	Difference(c keys.Change, values bool) error
+	TreeNode(keys.TreeNode) error
 	Report(diagnosis.Report) error
 }
 

@@ -25,15 +25,15 @@ func (c *Counter) Load() uint64 { return c.n.Load() }
 // values go to an overflow bucket.
 type Layout struct {
 	First   int64
-	Buckets int // at most MaxBuckets
+	Buckets int // at most maxBuckets
 	// PerUnit is the number of recorded units per reported unit: 1e9 for nanoseconds that are reported as seconds.
 	PerUnit float64
 	// Ends, if not nil, lists the upper bounds in ascending order and overrides First and Buckets.
 	Ends []int64
 }
 
-// MaxBuckets bounds the buckets of a histogram.
-const MaxBuckets = 24
+// maxBuckets bounds the buckets of a histogram.
+const maxBuckets = 24
 
 // Seconds is a layout for durations that are shown in seconds.
 func Seconds(first time.Duration, buckets int) Layout {
@@ -48,7 +48,7 @@ func Milliseconds(first time.Duration, buckets int) Layout {
 // Histogram counts values in buckets. Create it with New.
 type Histogram struct {
 	layout  Layout
-	buckets [MaxBuckets + 1]atomic.Uint64 // not cumulative; buckets[layout.Buckets] is the overflow bucket
+	buckets [maxBuckets + 1]atomic.Uint64 // not cumulative; buckets[layout.Buckets] is the overflow bucket
 	sum     atomic.Int64
 }
 
@@ -57,8 +57,8 @@ func New(l Layout) *Histogram {
 	if l.Ends != nil {
 		l.First, l.Buckets = l.Ends[0], len(l.Ends)
 	}
-	if l.First <= 0 || l.Buckets < 0 || l.Buckets > MaxBuckets || l.PerUnit <= 0 {
-		panic(fmt.Sprintf("meter: expected a layout with a first bucket, at most %d of them, and a unit, found %+v", MaxBuckets, l))
+	if l.First <= 0 || l.Buckets < 0 || l.Buckets > maxBuckets || l.PerUnit <= 0 {
+		panic(fmt.Sprintf("meter: expected a layout with a first bucket, at most %d of them, and a unit, found %+v", maxBuckets, l))
 	}
 	return &Histogram{layout: l}
 }

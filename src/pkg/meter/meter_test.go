@@ -58,7 +58,7 @@ func TestHistogram(t *testing.T) {
 }
 
 func TestLayoutThatMakesNoSense(t *testing.T) {
-	for _, l := range []Layout{{}, Seconds(0, 3), Seconds(time.Second, MaxBuckets+1), {First: 1, Buckets: 1}} {
+	for _, l := range []Layout{{}, Seconds(0, 3), Seconds(time.Second, maxBuckets+1), {First: 1, Buckets: 1}} {
 		func() {
 			defer func() {
 				if recover() == nil {

@@ -77,7 +77,7 @@ func (a *Agent) Once(ctx context.Context, verify bool) (*catalog.Copy, error) {
 
 func (a *Agent) fatal(err error) bool {
 	return a.FailFast && !a.working.Load() && (errors.Is(err, objstore.ErrDenied) || errors.Is(err, objstore.ErrFull) ||
-		errors.Is(err, objstore.ErrNoBucket) || errors.Is(err, ErrRefused))
+		errors.Is(err, objstore.ErrNoBucket) || errors.Is(err, errRefused))
 }
 
 // report logs and counts a failure that will be retried.

@@ -32,7 +32,7 @@ func (l *leaseLookup) add(id int64) {
 	}
 	l.asked[id] = true
 	l.requests.Go(func() error {
-		if ttl, err := l.session.member.LeaseTTL(l.session.ctx, id); err == nil && ttl > 0 {
+		if ttl, err := l.session.member.leaseTTL(l.session.ctx, id); err == nil && ttl > 0 {
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			l.ttls[id] = ttl

@@ -120,7 +120,7 @@ func (m *Member) State(ctx context.Context, withLeases bool) (s catalog.State, e
 	return s, nil
 }
 
-// alarms lists the alarms. That is a write, and waits for the member's disk. Errors include ErrNoWrites.
+// alarms lists the alarms. That is a write, and waits for the member's disk. Errors include errNoWrites.
 func (m *Member) alarms(ctx context.Context) ([]*client.AlarmMember, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -128,14 +128,14 @@ func (m *Member) alarms(ctx context.Context) ([]*client.AlarmMember, error) {
 	if err == nil {
 		return r.Alarms, nil
 	}
-	if err = m.explain(ctx, "list alarms", err); !errors.Is(err, ErrRefused) {
-		err = fmt.Errorf("%w; %w", err, ErrNoWrites)
+	if err = m.explain(ctx, "list alarms", err); !errors.Is(err, errRefused) {
+		err = fmt.Errorf("%w; %w", err, errNoWrites)
 	}
 	return nil, err
 }
 
-// LeaseTTL returns the TTL in seconds that a lease was granted with, or 0 if it is gone.
-func (m *Member) LeaseTTL(ctx context.Context, id int64) (int64, error) {
+// leaseTTL returns the TTL in seconds that a lease was granted with, or 0 if it is gone.
+func (m *Member) leaseTTL(ctx context.Context, id int64) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	r, err := m.client.TimeToLive(ctx, client.LeaseID(id))

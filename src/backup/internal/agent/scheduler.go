@@ -68,7 +68,7 @@ func (s *scheduler) run(ctx context.Context, sessions <-chan *session) error {
 			case ctx.Err() == nil && s.session.ctx.Err() == nil: // the follower reports why a session has ended
 				s.report(opFull, err)
 				s.full.fail(min(s.FullEvery, maxFullBackoff))
-				if errors.Is(err, ErrNoWrites) {
+				if errors.Is(err, errNoWrites) {
 					s.session.end(err) // its watch may still work, so the follower would never leave it
 				}
 			}

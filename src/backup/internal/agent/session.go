@@ -89,7 +89,7 @@ func (a *Agent) locate(s *session, forIncrements bool) error {
 }
 
 func (s *session) startAt(revision int64) error {
-	trail, digest, err := s.member.TrailAt(s.ctx, revision)
+	trail, digest, err := s.member.trailAt(s.ctx, revision)
 	s.from, s.fromDigest, s.fromHash = revision, digest, nil
 	s.trail.Store(&trail)
 	return err

@@ -23,11 +23,11 @@ const (
 	followerWait = 300 * time.Millisecond
 )
 
-// ErrRefused means that the cluster does not accept the credentials, or that they lack the role root.
-var ErrRefused = errors.New("backups need a user with the root role: check --user and QUOIN_BACKUP_PASSWORD, or --cert")
+// errRefused means that the cluster does not accept the credentials, or that they lack the role root.
+var errRefused = errors.New("backups need a user with the root role: check --user and QUOIN_BACKUP_PASSWORD, or --cert")
 
-// ErrNoWrites means that the member did not complete a write, as when its disk is stalled.
-var ErrNoWrites = errors.New("check the member with `quoinctl status`")
+// errNoWrites means that the member did not complete a write, as when its disk is stalled.
+var errNoWrites = errors.New("check the member with `quoinctl status`")
 
 // A Member is a connection to one member. It is safe for concurrent use.
 type Member struct {
@@ -65,7 +65,7 @@ func Connect(ctx context.Context, cfg client.Config) (*Member, error) {
 	var refused error
 	for range cfg.Endpoints {
 		switch a := <-attempts; {
-		case errors.Is(a.err, ErrRefused):
+		case errors.Is(a.err, errRefused):
 			refused = a.err
 		case a.err != nil:
 			reasons = append(reasons, a.err.Error())
@@ -132,7 +132,7 @@ func (m *Member) explain(ctx context.Context, operation string, err error) error
 	err = fmt.Errorf("%s: %s: %w", m.Endpoint, operation, client.ContextError(ctx, err))
 	for _, refusal := range []error{rpctypes.ErrPermissionDenied, rpctypes.ErrAuthFailed, rpctypes.ErrUserEmpty, rpctypes.ErrUserNotFound} {
 		if strings.Contains(err.Error(), refusal.Error()) { // a watch gives its reason only as text
-			return fmt.Errorf("%w; %w", err, ErrRefused)
+			return fmt.Errorf("%w; %w", err, errRefused)
 		}
 	}
 	return err

@@ -61,8 +61,8 @@ func (t Trail) Extend(changes []Change) Trail {
 	return next
 }
 
-// TrailAt returns the trail and the digest of a revision that the member has reached. They cover no rows if it is compacted.
-func (m *Member) TrailAt(ctx context.Context, revision int64) (Trail, increment.Digest, error) {
+// trailAt returns the trail and the digest of a revision that the member has reached. They cover no rows if it is compacted.
+func (m *Member) trailAt(ctx context.Context, revision int64) (Trail, increment.Digest, error) {
 	none := Trail{Revision: revision}
 	if revision <= 1 {
 		return none, increment.Digest{}, nil
@@ -86,7 +86,7 @@ func (m *Member) TrailAt(ctx context.Context, revision int64) (Trail, increment.
 		trail = trail.Extend(b.Changes)
 		return b.Partial
 	})
-	if errors.Is(err, rpctypes.ErrCompacted) || errors.Is(err, ErrSkipped) || err != nil && watch.Err() != nil && ctx.Err() == nil {
+	if errors.Is(err, rpctypes.ErrCompacted) || errors.Is(err, errSkipped) || err != nil && watch.Err() != nil && ctx.Err() == nil {
 		return none, increment.Digest{}, nil
 	}
 	return trail, digest, err

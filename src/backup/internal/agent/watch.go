@@ -26,8 +26,8 @@ type Batch struct {
 	Partial bool
 }
 
-// ErrSkipped means that a watch left out a revision. etcd before 3.5.16 does that for deletions at the compact revision.
-var ErrSkipped = errors.New("the watch skipped a revision")
+// errSkipped means that a watch left out a revision. etcd before 3.5.16 does that for deletions at the compact revision.
+var errSkipped = errors.New("the watch skipped a revision")
 
 // Watch passes every change from a revision on to fn, until fn returns false.
 func (m *Member) Watch(ctx context.Context, from int64, fn func(Batch) bool) error {
@@ -67,7 +67,7 @@ func (m *Member) watch(ctx context.Context, next int64, fn func(Batch) bool) err
 			if revision := e.Kv.GetModRevision(); revision == next {
 				next, open = next+1, true
 			} else if revision != next-1 || !open {
-				return fmt.Errorf("%w: expected %d, found %d", ErrSkipped, next, revision)
+				return fmt.Errorf("%w: expected %d, found %d", errSkipped, next, revision)
 			}
 			if b.Changes[i], err = changeOf(e); err != nil {
 				return err

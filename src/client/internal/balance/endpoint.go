@@ -50,8 +50,8 @@ func (e Endpoint) String() string {
 	return e.Address
 }
 
-// DialTarget is the form in which gRPC carries the endpoint to the dialer: host:port, or unix:path.
-func (e Endpoint) DialTarget() string {
+// dialTarget is the form in which gRPC carries the endpoint to the dialer: host:port, or unix:path.
+func (e Endpoint) dialTarget() string {
 	if e.Network == "unix" {
 		return "unix:" + e.Address
 	}

@@ -122,7 +122,7 @@ func (e *Endpoints) publish() {
 	}
 	for _, m := range list {
 		// gRPC uses ServerName as the :authority of requests to this address.
-		address := resolver.Address{Addr: m.DialTarget(), ServerName: m.Authority, Attributes: attributes.New(endpointKey{}, m)}
+		address := resolver.Address{Addr: m.dialTarget(), ServerName: m.Authority, Attributes: attributes.New(endpointKey{}, m)}
 		state.Endpoints = append(state.Endpoints, resolver.Endpoint{Addresses: []resolver.Address{address}})
 	}
 	// An error means that the connection has no use for the list any more; gRPC has logged why.

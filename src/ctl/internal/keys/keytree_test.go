@@ -12,7 +12,7 @@ import (
 	"quoin.dev/api/mvccpb"
 	"quoin.dev/client"
 	"quoin.dev/client/pages"
-	keytree "quoin.dev/ctl/internal/keys"
+	"quoin.dev/ctl/internal/keys"
 )
 
 // store is keys in order, and how many requests there were for them.
@@ -50,15 +50,15 @@ func (s *store) count(ctx context.Context, prefix string) (int64, error) {
 	return resp.GetCount(), err
 }
 
-func line(n keytree.TreeNode) string {
+func line(n keys.TreeNode) string {
 	return fmt.Sprintf("%q %q %t %d %d %v", n.Path, n.Name, n.Folder, n.Keys, n.Depth, n.Last)
 }
 
 func walk(t *testing.T, s *store, prefix, separator string, depth int) (lines []string) {
 	t.Helper()
-	w := keytree.WalkTree{
+	w := keys.WalkTree{
 		Reader: pages.New(s.get, prefix, 1), Prefix: prefix, Separator: separator, Depth: depth, Count: s.count,
-		Show: func(n keytree.TreeNode) error { lines = append(lines, line(n)); return nil },
+		Show: func(n keys.TreeNode) error { lines = append(lines, line(n)); return nil },
 	}
 	if err := w.Run(t.Context()); err != nil {
 		t.Fatal(err)
@@ -67,21 +67,21 @@ func walk(t *testing.T, s *store, prefix, separator string, depth int) (lines []
 }
 
 // twin lists the tree of all keys below a folder, which it holds at once.
-func twin(keys []string, root keytree.TreeNode, separator string, depth int) []string {
+func twin(all []string, root keys.TreeNode, separator string, depth int) []string {
 	lines := []string{line(root)}
 	if depth > 0 && root.Depth == depth {
 		return lines
 	}
-	var children []keytree.TreeNode
+	var children []keys.TreeNode
 	below := map[string][]string{}
-	for _, k := range keys {
+	for _, k := range all {
 		name, _, isFolder := strings.Cut(k[len(root.Path):], separator)
 		if isFolder {
 			name += separator
 		}
 		path := root.Path + name
 		if below[path] == nil {
-			children = append(children, keytree.TreeNode{Path: path, Name: name, Folder: isFolder, Depth: root.Depth + 1})
+			children = append(children, keys.TreeNode{Path: path, Name: name, Folder: isFolder, Depth: root.Depth + 1})
 		}
 		below[path] = append(below[path], k)
 	}
@@ -121,7 +121,7 @@ func TestWalkEqualsATwin(t *testing.T) {
 				below = append(below, k)
 			}
 		}
-		root := keytree.TreeNode{Folder: true, Keys: int64(len(below))}
+		root := keys.TreeNode{Folder: true, Keys: int64(len(below))}
 		if i := strings.LastIndex(prefix, separator); i >= 0 {
 			root.Path = prefix[:i+len(separator)]
 			root.Name = root.Path

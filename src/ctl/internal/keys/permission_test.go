@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"quoin.dev/client"
-	permission "quoin.dev/ctl/internal/keys"
+	"quoin.dev/ctl/internal/keys"
 )
 
 func perm(of string) *client.Permission {
@@ -19,8 +19,8 @@ func perm(of string) *client.Permission {
 	return p
 }
 
-func role(name string, permissions ...string) permission.Role {
-	r := permission.Role{Name: name}
+func role(name string, permissions ...string) keys.Role {
+	r := keys.Role{Name: name}
 	for _, p := range permissions {
 		r.Permissions = append(r.Permissions, perm(p))
 	}
@@ -28,7 +28,7 @@ func role(name string, permissions ...string) permission.Role {
 }
 
 func TestCheck(t *testing.T) {
-	roles := []permission.Role{
+	roles := []keys.Role{
 		role("one", "r a", "rw b d", "w z open"),
 		role("two", "r d f", "r c", "r b c", "r x y"),
 		role("three", "r f\x00 h"),
@@ -52,7 +52,7 @@ func TestCheck(t *testing.T) {
 		{client.PermRead, "x", "\x00", "", "y"},
 		{client.PermRead, "c", "", "one", ""},
 	} {
-		v := permission.CheckPermission(roles, c.access, []byte(c.key), []byte(c.end))
+		v := keys.CheckPermission(roles, c.access, []byte(c.key), []byte(c.end))
 		var by []string
 		for _, g := range v.By {
 			by = append(by, g.Role)
@@ -65,10 +65,10 @@ func TestCheck(t *testing.T) {
 			t.Errorf("%v %q %q: granted %v by %q, missing %q", c.access, c.key, c.end, v.Granted, by, v.Missing)
 		}
 	}
-	if v := permission.CheckPermission([]permission.Role{role("root")}, client.PermWrite, []byte("a"), []byte{0}); !v.Granted || v.By[0].Role != "root" {
+	if v := keys.CheckPermission([]keys.Role{role("root")}, client.PermWrite, []byte("a"), []byte{0}); !v.Granted || v.By[0].Role != "root" {
 		t.Errorf("root: %+v", v)
 	}
-	if v := permission.CheckPermission(nil, client.PermRead, []byte("a"), nil); v.Granted || string(v.Missing) != "a" {
+	if v := keys.CheckPermission(nil, client.PermRead, []byte("a"), nil); v.Granted || string(v.Missing) != "a" {
 		t.Errorf("nobody: %+v", v)
 	}
 }
@@ -77,8 +77,8 @@ func TestCheck(t *testing.T) {
 func TestCheckAgainstEveryKey(t *testing.T) {
 	seed := rand.Uint64()
 	random := rand.New(rand.NewPCG(seed, 0))
-	const keys = "abcdefgh"
-	place := func() string { return keys[random.IntN(len(keys)):][:1] }
+	const letters = "abcdefgh"
+	place := func() string { return letters[random.IntN(len(letters)):][:1] }
 	interval := func() (key, end string) {
 		switch key = place(); random.IntN(3) {
 		case 0:
@@ -91,7 +91,7 @@ func TestCheckAgainstEveryKey(t *testing.T) {
 	}
 	// Between two keys of the interval there is one that a permission for a single key does not cover.
 	var all []string
-	for _, k := range keys {
+	for _, k := range letters {
 		all = append(all, string(k), string(k)+"\x00", string(k)+"\x01")
 	}
 	within := func(k, key, end string) bool {
@@ -104,9 +104,9 @@ func TestCheckAgainstEveryKey(t *testing.T) {
 		return k >= key && k < end
 	}
 	for range 3000 {
-		var roles []permission.Role
+		var roles []keys.Role
 		for i := range random.IntN(4) {
-			r := permission.Role{Name: string(rune('0' + i))}
+			r := keys.Role{Name: string(rune('0' + i))}
 			for range random.IntN(4) {
 				key, end := interval()
 				r.Permissions = append(r.Permissions, &client.Permission{
@@ -132,7 +132,7 @@ func TestCheckAgainstEveryKey(t *testing.T) {
 				missing, found = k, true
 			}
 		}
-		v := permission.CheckPermission(roles, access, []byte(key), []byte(end))
+		v := keys.CheckPermission(roles, access, []byte(key), []byte(end))
 		if v.Granted == found || string(v.Missing) != missing {
 			t.Fatalf("seed %d: %v %q %q with %+v: granted %v, missing %q, want %q", seed, access, key, end, roles, v.Granted, v.Missing, missing)
 		}

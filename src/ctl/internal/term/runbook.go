@@ -13,8 +13,8 @@ import (
 
 // This file shows the plan of a command with several steps, asks for confirmation, and reports the progress of each step.
 
-// ErrDeclined means that the operator did not confirm the plan.
-var ErrDeclined = errors.New("canceled; nothing was changed")
+// errDeclined means that the operator did not confirm the plan.
+var errDeclined = errors.New("canceled; nothing was changed")
 
 // Runner connects a plan to the operator.
 type Runner struct {
@@ -65,7 +65,7 @@ func (r *Runner) Run(ctx context.Context, steps []Step) (done bool, err error) {
 		if yes, err := r.Confirm(ctx); err != nil {
 			return false, err
 		} else if !yes {
-			return false, ErrDeclined
+			return false, errDeclined
 		}
 	}
 	for i, step := range steps {

@@ -34,7 +34,7 @@ func TestWebPagesCannotUseTheProxy(t *testing.T) {
 			port: p.Addr(), method: "POST", path: "/v3/kv/put", host: "page.example", origin: "http://page.example", want: http.StatusMisdirectedRequest,
 		},
 		"rebound read": {
-			port: p.MetricsAddr(), method: "GET", path: "/metrics", host: "page.example", agent: "Mozilla/5.0", want: http.StatusMisdirectedRequest,
+			port: p.metricsPort.Addr(), method: "GET", path: "/metrics", host: "page.example", agent: "Mozilla/5.0", want: http.StatusMisdirectedRequest,
 		},
 		"program": {port: p.Addr(), method: "POST", path: "/v3/kv/put", host: "any.example", want: http.StatusOK},
 	} {

@@ -50,7 +50,7 @@ func TestHTTP(t *testing.T) {
 		"/metrics":       "etcd_server_has_leader 1",
 		"/proxy/metrics": `grpc_server_handled_total{grpc_code="OK",grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"} 1`,
 	} {
-		for _, address := range []string{p.Addr().String(), p.MetricsAddr().String()} {
+		for _, address := range []string{p.Addr().String(), p.metricsPort.Addr().String()} {
 			if code, body := get(t, "http://"+address+path); code != http.StatusOK || !strings.Contains(body, want) {
 				t.Errorf("%s%s: %d, %.200s", address, path, code, body)
 			}
@@ -63,7 +63,7 @@ func TestHTTP(t *testing.T) {
 	if _, err := c.Get(testContext(t), "a"); err != nil {
 		t.Fatal(err)
 	}
-	_, metrics := get(t, "http://"+p.MetricsAddr().String()+"/proxy/metrics")
+	_, metrics := get(t, "http://"+p.metricsPort.Addr().String()+"/proxy/metrics")
 	for _, want := range []string{"cache_hits_total 0", "cache_keys_total 0", "cache_misses_total ", "watchers_coalescing_total 2"} {
 		if !strings.Contains(metrics, "\netcd_grpc_proxy_"+want) {
 			t.Errorf("the metrics have no %s", want)
@@ -72,7 +72,7 @@ func TestHTTP(t *testing.T) {
 	if code, _ := get(t, "http://"+p.Addr().String()+"/debug/pprof/"); code != http.StatusOK {
 		t.Errorf("profiles: %d", code)
 	}
-	if code, _ := get(t, "http://"+p.MetricsAddr().String()+"/debug/pprof/"); code != http.StatusNotFound {
+	if code, _ := get(t, "http://"+p.metricsPort.Addr().String()+"/debug/pprof/"); code != http.StatusNotFound {
 		t.Errorf("profiles on the port for metrics: %d", code)
 	}
 	resp, err := http.Post("http://"+p.Addr().String()+"/v3/kv/range", "application/json", strings.NewReader(`{"key":"YQ=="}`))

@@ -142,7 +142,7 @@ func TestResidentMemory(t *testing.T) {
 			config := s.Client().Transport.(*http.Transport).TLSClientConfig
 			for _, endpoint := range []string{s.URL, s.Listener.Addr().String()} {
 				got, err := ResidentMemory(t.Context(), endpoint, config)
-				if got != want || (want == 0) != errors.Is(err, ErrNoMemory) {
+				if got != want || (want == 0) != errors.Is(err, errNoMemory) {
 					t.Errorf("%s: got %d, %v, want %d", endpoint, got, err, want)
 				}
 			}

@@ -12,8 +12,8 @@ import (
 
 const memoryMetric = "process_resident_memory_bytes"
 
-// ErrNoMemory is returned by ResidentMemory if the member does not export the memory metric.
-var ErrNoMemory = errors.New("could not find: " + memoryMetric)
+// errNoMemory is returned by ResidentMemory if the member does not export the memory metric.
+var errNoMemory = errors.New("could not find: " + memoryMetric)
 
 // ResidentMemory returns a member's resident memory in bytes. It reads /metrics on the client endpoint, which is
 // host:port or a URL.
@@ -23,7 +23,7 @@ func ResidentMemory(ctx context.Context, endpoint string, secure *tls.Config) (i
 		return 0, fmt.Errorf("fetch error: %w", err)
 	}
 	if len(samples) == 0 {
-		return 0, ErrNoMemory
+		return 0, errNoMemory
 	}
 	return int64(samples[0].Value), nil
 }
