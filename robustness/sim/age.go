@@ -41,9 +41,9 @@ func transferAmong(members []*machine) {
 	for i, m := range members {
 		url := members[(i+1)%len(members)].peerURL()
 		err := m.call(func(ctx context.Context, running *member.Member) error {
-			for _, target := range running.Members() {
-				if slices.Contains(target.PeerURLs, url) && running.Status().Leader == running.ID() {
-					return running.MoveLeader(ctx, target.ID)
+			for _, target := range running.Topology.Members() {
+				if slices.Contains(target.PeerURLs, url) && running.Status().Leader == running.ID {
+					return running.Leadership.Move(ctx, target.ID)
 				}
 			}
 			return errs.ErrNotLeader

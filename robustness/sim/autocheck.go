@@ -88,7 +88,7 @@ func (a *audit) probe(m *machine) bool {
 	var clusterID uint64
 	var s member.Status
 	if m.call(func(_ context.Context, running *member.Member) error {
-		clusterID, s = running.ClusterID(), running.Status()
+		clusterID, s = running.ClusterID, running.Status()
 		return nil
 	}) != nil || m.process != p {
 		return false
@@ -177,7 +177,7 @@ func (a *audit) drained(p *pod) {
 	}
 	for _, m := range a.members() { // the last sample may precede a removal
 		_ = m.call(func(_ context.Context, running *member.Member) error {
-			a.sawMembers(running.Status().Applied, running.Members())
+			a.sawMembers(running.Status().Applied, running.Topology.Members())
 			return nil
 		})
 	}

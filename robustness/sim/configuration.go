@@ -23,7 +23,7 @@ func (m *machine) compareConfiguration(running *member.Member) error {
 	// The order matters. Both indexes only grow, so if they are equal, nothing was applied or restored between the three reads.
 	applied := running.Status().Applied
 	var voters, learners []uint64
-	err := running.View(func(s *apply.State) error {
+	err := running.Store.View(func(s *apply.State) error {
 		for _, listed := range s.Members.Copy(nil).Members() { // the copy omits the members that a new one knows in advance
 			if listed.IsLearner {
 				learners = append(learners, listed.ID)
@@ -33,7 +33,7 @@ func (m *machine) compareConfiguration(running *member.Member) error {
 		}
 		return nil
 	})
-	status := running.RaftStatus()
+	status := running.Node.Status()
 	switch {
 	case err != nil:
 		return err

@@ -46,7 +46,7 @@ func (c *container) runMember() (removed bool) {
 	c.member, c.pod.runningSince = running, time.Now()
 	serving, stopServing := context.WithCancel(context.Background())
 	go func() {
-		if err := running.CompareFirst(serving); err != nil && serving.Err() == nil && !errors.Is(err, errs.ErrStopped) {
+		if err := running.Arbiter.CompareFirst(serving); err != nil && serving.Err() == nil && !errors.Is(err, errs.ErrStopped) {
 			c.fail(err)
 		}
 	}()
@@ -59,7 +59,7 @@ func (c *container) runMember() (removed bool) {
 		}
 	}()
 	select {
-	case <-running.Removed():
+	case <-running.Links.Removed():
 		removed = true
 	case <-c.sigterm:
 		c.logger.Info("sim: received SIGTERM")
@@ -99,8 +99,8 @@ func (c *container) start(o member.Options) *member.Member {
 func (c *container) observe(serving context.Context, running *member.Member) {
 	for ; serving.Err() == nil; time.Sleep(sampleInterval) {
 		s := running.Status()
-		c.leads = s.Leader == running.ID()
-		c.audit.sawMembers(s.Applied, running.Members())
+		c.leads = s.Leader == running.ID
+		c.audit.sawMembers(s.Applied, running.Topology.Members())
 		c.checkSafeguards(s)
 	}
 }

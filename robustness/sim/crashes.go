@@ -126,7 +126,7 @@ func not(visible func(*member.Member) bool) func(*member.Member) bool {
 
 func hasKey(key []byte) func(*member.Member) bool {
 	return func(at *member.Member) (found bool) {
-		err := at.View(func(s *apply.State) error {
+		err := at.Store.View(func(s *apply.State) error {
 			_, err := s.KV.Range(context.Background(), key, nil, mvcc.RangeOptions{}, func([]byte) error {
 				found = true
 				return nil
@@ -151,7 +151,7 @@ func (w *world) crashAfterTxn() {
 func (w *world) crashAfterLease() {
 	grant := longLease()
 	granted := func(at *member.Member) bool {
-		all, _, _ := at.Leases() // it fails only in a member that has stopped
+		all, _, _ := at.Leases.List() // it fails only in a member that has stopped
 		return slices.ContainsFunc(all, func(l lease.Lease) bool { return l.ID == lease.ID(grant.ID) })
 	}
 	w.crashAfterRequest("a lease grant", &pb.InternalRaftRequest{LeaseGrant: grant}, granted)
@@ -161,14 +161,14 @@ func (w *world) crashAfterLease() {
 func (w *world) crashAfterCompaction() {
 	compaction := &pb.CompactionRequest{Revision: anyOf(w.members()...).status().Revision}
 	w.crashAfterRequest("a compaction", &pb.InternalRaftRequest{Compaction: compaction}, func(at *member.Member) bool {
-		h, err := at.HashKV(0)
+		h, err := at.Store.HashKV(0)
 		return err == nil && h.CompactRevision >= compaction.Revision
 	})
 }
 
 func (w *world) crashAfterAuth() {
 	role := &pb.AuthRoleAddRequest{Name: "survivor"}
-	added := func(at *member.Member) bool { return slices.Contains(at.Auth().Roles(), role.Name) }
+	added := func(at *member.Member) bool { return slices.Contains(at.Store.Auth.View().Roles(), role.Name) }
 	w.crashAfterRequest("a new role", &pb.InternalRaftRequest{AuthRoleAdd: role}, added)
 	w.crashAfterRequest("a role deletion", &pb.InternalRaftRequest{AuthRoleDelete: &pb.AuthRoleDeleteRequest{Role: role.Name}}, not(added))
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"quoin.dev/server/member"
+	"quoin.dev/storage/state/auth"
 	"quoin.dev/storage/state/membership"
 )
 
@@ -22,13 +23,13 @@ func (w *world) crashAfterAddition() {
 	w.crashAfter(change{
 		name: "the addition of " + m.name, joins: m, visible: m.isListed,
 		send: func(ctx context.Context, at *member.Member) error {
-			_, _, err := at.AddMember(ctx, []string{m.peerURL()}, learner)
+			_, _, err := at.Reconfig.Add(ctx, []string{m.peerURL()}, learner)
 			return err
 		},
 	})
 	if learner {
 		w.crashAfter(change{
-			name: "the promotion of " + m.name, send: m.byID((*member.Member).PromoteMember),
+			name: "the promotion of " + m.name, send: m.byID(promote),
 			visible: func(at *member.Member) bool { return m.isListed(at) && !m.listedAt(at).IsLearner },
 		})
 	}
@@ -41,7 +42,7 @@ func (w *world) crashAfterUpdate() {
 		w.crashAfter(change{
 			name: "an update of " + m.name,
 			send: m.byID(func(at *member.Member, ctx context.Context, id uint64) ([]membership.Member, error) {
-				return at.UpdateMember(ctx, id, urls)
+				return at.Reconfig.Update(ctx, id, urls)
 			}),
 			visible: func(at *member.Member) bool { return m.isListed(at) && len(m.listedAt(at).PeerURLs) == len(urls) },
 		})
@@ -60,7 +61,7 @@ func (w *world) crashAfterRemoval() {
 	if rand.IntN(2) == 0 {
 		interrupting.Go(m.interruptRemoval)
 	}
-	w.crashAfter(change{name: "the removal of " + m.name, leaves: m, send: m.byID((*member.Member).RemoveMember), visible: not(m.isListed)})
+	w.crashAfter(change{name: "the removal of " + m.name, leaves: m, send: m.byID(remove), visible: not(m.isListed)})
 }
 
 // interruptRemoval crashes the other members before any acknowledgement. The first crash may make m a leader that finds its own removal
@@ -90,4 +91,13 @@ func (m *machine) byID(
 		_, err := method(at, ctx, listed.ID)
 		return err
 	}
+}
+
+// promote makes a learner a voter, as root.
+func promote(at *member.Member, ctx context.Context, id uint64) ([]membership.Member, error) {
+	return at.Reconfig.Promote(ctx, auth.Credentials{CommonName: auth.Root}, id)
+}
+
+func remove(at *member.Member, ctx context.Context, id uint64) ([]membership.Member, error) {
+	return at.Reconfig.Remove(ctx, id)
 }

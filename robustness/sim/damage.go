@@ -280,7 +280,7 @@ func (d *disk) snapshotIndex() (index uint64) {
 
 // checkRepairs verifies that the process has found only injected damage. A repair would hide the bug that caused any other damage.
 func (p *process) checkRepairs() {
-	m, status := p.machine, p.repairs.Status()
+	m, status := p.machine, p.shared.Repairs.Status()
 	for _, kind := range []damage.Kind{damage.Database, damage.WAL} {
 		if status.Found[kind] > 0 && !m.damaged[kind] {
 			m.world.violation(checkJustified, "expected %s to find no damage in its %s, since none was injected; found a report of some in its log", m.name, kind)

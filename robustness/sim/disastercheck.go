@@ -91,7 +91,7 @@ func (d *disaster) readAll() (served keys, serving []*machine) {
 // reports, so one that has bootstrapped again looks like one that an operator has split off from the restored cluster.
 func (d *disaster) clusterOf(m *machine) (id uint64) {
 	if d.twoIDs && d.count(restored) > 0 && d.bootstrapsAgain() {
-		_ = m.call(func(_ context.Context, running *member.Member) error { id = running.ClusterID(); return nil })
+		_ = m.call(func(_ context.Context, running *member.Member) error { id = running.ClusterID; return nil })
 	}
 	return id
 }

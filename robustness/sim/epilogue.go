@@ -208,7 +208,7 @@ func (m *machine) status() (s member.Status) {
 // leads reports whether the member takes itself for the leader.
 func (m *machine) leads() bool {
 	leader := m.status().Leader
-	return m.isRunning() && leader == m.process.member.ID()
+	return m.isRunning() && leader == m.process.member.ID
 }
 
 // repeat calls f in the background, with a pause after each call. stop waits for the last one.

@@ -38,7 +38,7 @@ func (p *process) justifies(reason error) bool {
 		return m.swapped
 	case errors.Is(reason, errs.ErrDiverged):
 		return m.impaired || w.mayFork
-	case errors.Is(reason, member.ErrOutvoted):
+	case errors.Is(reason, errs.ErrOutvoted):
 		return w.hasWrongValue()
 	case errors.Is(reason, errs.ErrDamaged):
 		return len(m.damaged) > 0

@@ -49,14 +49,14 @@ func (w *world) submit(ctx context.Context, at *member.Member, request *pb.Inter
 		return err
 	}
 	if len(w.access.protected) == 0 { // whatever the workload has left in the log precedes this write
-		w.access.rules = describeRules(at.Auth())
+		w.access.rules = describeRules(at.Store.Auth.View())
 	}
 	w.access.protected[string(request.Put.Key)] = true
 	return nil
 }
 
 func submitAnonymously(ctx context.Context, at *member.Member, request *pb.InternalRaftRequest) error {
-	result, err := at.Propose(ctx, request)
+	result, err := at.Proposer.Propose(ctx, request)
 	return errors.Join(err, result.Err)
 }
 
@@ -64,12 +64,12 @@ func submitAnonymously(ctx context.Context, at *member.Member, request *pb.Inter
 // that has bootstrapped again, and so has no authentication.
 func (w *world) identify(ctx context.Context, at *member.Member) (auth.Identity, error) {
 	if token := w.access.tokens[at]; token != "" {
-		who, err := at.Identify(ctx, member.Credentials{Token: token})
+		who, err := at.Access.Identify(ctx, auth.Credentials{Token: token})
 		if !errors.Is(err, auth.ErrInvalidAuthToken) {
 			return who, err
 		}
 	}
-	token, err := at.Authenticate(ctx, auth.Root, rootPassword)
+	token, err := at.Access.Authenticate(ctx, auth.Root, rootPassword)
 	switch {
 	case errors.Is(err, auth.ErrAuthNotEnabled) && w.mayFork:
 		return auth.Identity{}, nil
@@ -77,7 +77,7 @@ func (w *world) identify(ctx context.Context, at *member.Member) (auth.Identity,
 		return auth.Identity{}, fmt.Errorf("log in: %w", err)
 	}
 	w.access.tokens[at] = token
-	return at.Identify(ctx, member.Credentials{Token: token})
+	return at.Access.Identify(ctx, auth.Credentials{Token: token})
 }
 
 // awaitLogins logs in at each member, for writes that may not be retried.
@@ -113,7 +113,7 @@ func (m *machine) compareRules(running *member.Member, served keys) {
 		return
 	}
 	a.compared++
-	if found := describeRules(running.Auth()); found != a.rules {
+	if found := describeRules(running.Store.Auth.View()); found != a.rules {
 		m.world.violation(checkAccess, "expected %s to protect its keys with %s, found %s", m.name, a.rules, found)
 	}
 }

@@ -33,7 +33,7 @@ func (p *process) observe(serving context.Context, running *member.Member) {
 			At: w.now(), Member: p.machine.name, Alive: true, Answered: responded, Role: "follower",
 			Leader: s.Leader, Term: s.Term, Revision: s.Revision, Committed: s.Commit, Applied: s.Applied, SizeBytes: s.DBSize,
 		}
-		p.leads = s.Leader == running.ID()
+		p.leads = s.Leader == running.ID
 		switch {
 		case s.Learner:
 			state.Role = "learner"
@@ -88,13 +88,13 @@ func (m *machine) finalState() (history.End, error) {
 		if err := running.ReadIndex(ctx); err != nil {
 			return err
 		}
-		for _, listed := range running.Members() {
+		for _, listed := range running.Topology.Members() {
 			if listed.IsLearner {
 				listed.Name += " (learner)"
 			}
 			end.Members = append(end.Members, listed.Name)
 		}
-		h, err := running.HashKV(0)
+		h, err := running.Store.HashKV(0)
 		end.Revision, end.HashRevision, end.CompactRevision, end.Hash = h.Revision, h.HashRevision, h.CompactRevision, h.Hash
 		return err
 	})

@@ -31,14 +31,14 @@ func defragment(m *machine, _ injection) {
 func backup(m *machine, s injection) {
 	var data []byte
 	err := m.call(func(_ context.Context, running *member.Member) error {
-		db, err := running.OpenDatabase()
+		db, err := running.Snapshots.OpenDatabase()
 		if err != nil {
 			return err
 		}
 		defer db.Close()
 		select {
 		case <-time.After(s.duration):
-		case <-running.Removed(): // a server closes its streams before it stops the member, which waits for this reader
+		case <-running.Links.Removed(): // a server closes its streams before it stops the member, which waits for this reader
 			return errs.ErrStopped
 		}
 		data, err = io.ReadAll(db)
@@ -57,11 +57,11 @@ func backup(m *machine, s injection) {
 func moveLeader(m *machine, _ injection) {
 	leader, _ := m.world.choose("leader", true)
 	_ = leader[0].call(func(ctx context.Context, running *member.Member) error {
-		all := running.Members()
+		all := running.Topology.Members()
 		if len(all) == 0 {
 			return nil
 		}
-		return running.MoveLeader(ctx, all[rand.IntN(len(all))].ID)
+		return running.Leadership.Move(ctx, all[rand.IntN(len(all))].ID)
 	})
 }
 
@@ -83,7 +83,7 @@ func (w *world) addLearner(m *machine, through []*machine) (requests int) {
 	m.inCluster = w.reconfigure("added", m, through, func(ctx context.Context, at *member.Member, listed *membership.Member) (err error) {
 		if listed == nil {
 			requests++
-			_, _, err = at.AddMember(ctx, []string{m.peerURL()}, true)
+			_, _, err = at.Reconfig.Add(ctx, []string{m.peerURL()}, true)
 		}
 		return err
 	})
@@ -97,7 +97,7 @@ func (w *world) startAndPromote(m *machine, through []*machine) {
 			return errors.New("it is not in the member list")
 		}
 		if listed.IsLearner {
-			_, err = at.PromoteMember(ctx, listed.ID)
+			_, err = promote(at, ctx, listed.ID)
 		}
 		return err
 	})
@@ -121,7 +121,7 @@ func (w *world) remove(m *machine, through []*machine) {
 	m.removing = true
 	m.inCluster = !w.reconfigure("removed", m, through, func(ctx context.Context, at *member.Member, listed *membership.Member) (err error) {
 		if listed != nil {
-			_, err = at.RemoveMember(ctx, listed.ID)
+			_, err = at.Reconfig.Remove(ctx, listed.ID)
 		}
 		return err
 	})
@@ -132,9 +132,9 @@ func invalidChange(m *machine, _ injection) {
 	id := rand.Uint64() | 1
 	err := m.call(func(ctx context.Context, at *member.Member) (err error) {
 		if rand.IntN(2) == 0 {
-			_, err = at.UpdateMember(ctx, id, []string{m.peerURL()})
+			_, err = at.Reconfig.Update(ctx, id, []string{m.peerURL()})
 		} else {
-			_, err = at.RemoveMember(ctx, id)
+			_, err = at.Reconfig.Remove(ctx, id)
 		}
 		return err
 	})
@@ -160,7 +160,7 @@ func (w *world) reconfigure(
 
 // listedAt returns the entry of m in a member's list, or nil.
 func (m *machine) listedAt(at *member.Member) *membership.Member {
-	for _, listed := range at.Members() {
+	for _, listed := range at.Topology.Members() {
 		if slices.Contains(listed.PeerURLs, m.peerURL()) {
 			return &listed
 		}

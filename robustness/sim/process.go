@@ -34,8 +34,8 @@ type process struct {
 	started    time.Duration
 	logger     *zap.Logger
 	member     *member.Member // nil while it starts or restarts
-	repairs    member.RepairTracker
-	restarted  bool // it has restarted its member
+	shared     member.Options // has the Repairs of all starts of its member
+	restarted  bool           // it has restarted its member
 	stopping   bool
 	sockets    []io.Closer
 	leads      bool // at the last sample
@@ -62,6 +62,7 @@ func startProcess(m *machine) *process {
 func newProcess(m *machine) *process {
 	exiting, exit := context.WithCancel(context.Background())
 	p := &process{machine: m, started: m.world.now(), logger: m.logger, exit: exit, exiting: exiting.Done()}
+	p.shared.Repairs = member.NewRepairTracker()
 	p.sightings = map[*machine]sighting{}
 	p.Process = simruntime.Patched.NewProcess(p)
 	p.SetClock(m.clockOffset)
@@ -84,7 +85,7 @@ func (p *process) runMember() (damaged bool) {
 	serving, stopServing := context.WithCancel(context.Background())
 	defer stopServing()
 	fatal := func(err error) {
-		if damage.As(err) == nil && !errors.Is(err, member.ErrStartOver) {
+		if damage.As(err) == nil && !errors.Is(err, errs.ErrStartOver) {
 			p.fail(err)
 			return
 		}
@@ -97,7 +98,7 @@ func (p *process) runMember() (damaged bool) {
 		return false
 	}
 	p.member, m.spare, m.displaced = running, nil, false
-	m.id = running.ID()
+	m.id = running.ID
 	go p.checkReadiness(serving, running, m.shown)
 	handler := p.trackReports(running.PeerHandler())
 	if m.world.setup.Reorder {
@@ -109,15 +110,16 @@ func (p *process) runMember() (damaged bool) {
 	}
 	go (&http.Server{Handler: handler, ErrorLog: zap.NewStdLog(p.logger)}).Serve(p.listen(peerPort))
 	go func() {
-		if err := running.CompareFirst(context.Background()); err != nil && !errors.Is(err, errs.ErrStopped) {
+		if err := running.Arbiter.CompareFirst(context.Background()); err != nil && !errors.Is(err, errs.ErrStopped) {
 			fatal(err)
 		}
 	}()
 	const fewWorkers = 64 // a seed starts many servers, and has few clients
-	go rpc.NewServer(running, rpc.Options{KeepAliveMinTime: 5 * time.Second, StreamWorkers: fewWorkers}).Serve(p.listen(clientPort))
+	server, _ := rpc.NewServer(running, rpc.Options{KeepAliveMinTime: 5 * time.Second, StreamWorkers: fewWorkers})
+	go server.Serve(p.listen(clientPort))
 	go p.observe(serving, running)
 	select {
-	case <-running.Removed():
+	case <-running.Links.Removed():
 		if !m.removing {
 			p.fail(errors.New("it believes that it was removed"))
 		}
@@ -136,7 +138,8 @@ func (p *process) runMember() (damaged bool) {
 func (p *process) memberOptions(fatal func(error)) member.Options {
 	m, setup := p.machine, p.machine.world.setup
 	return member.Options{
-		Config: m.config(), Logger: p.logger, Fatal: fatal, FS: m.disk.mount(p), DataFS: m.disk.mountData(), Dialer: p, Repairs: &p.repairs,
+		Config: m.config(), Logger: p.logger, Fatal: fatal, FS: m.disk.mount(p), DataFS: m.disk.mountData(), Dialer: p,
+		Repairs:         p.shared.Repairs,
 		WALSegmentBytes: setup.WALSegmentBytes, PendingBytes: setup.PendingBytes, MemoryBytes: setup.MemoryBytes, Restarted: p.restarted,
 	}
 }

@@ -152,10 +152,10 @@ func (c *localClient) needsSnapshot() (needs bool) {
 	if !c.through.isRunning() {
 		return false
 	}
-	id := c.through.process.member.ID()
+	id := c.through.process.member.ID
 	for _, other := range c.others {
 		_ = other.call(func(_ context.Context, running *member.Member) error { // a member that is down does not lead
-			needs = needs || running.RaftStatus().Progress[id].State == tracker.StateSnapshot
+			needs = needs || running.Node.Status().Progress[id].State == tracker.StateSnapshot
 			return nil
 		})
 	}

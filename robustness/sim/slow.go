@@ -128,7 +128,7 @@ func (l keyWriter) readOnce(m *machine) error {
 
 func (m *machine) renew(id lease.ID) error {
 	return m.call(func(ctx context.Context, running *member.Member) error {
-		_, err := running.LeaseRenew(ctx, id)
+		_, err := running.Leases.Renew(ctx, id)
 		return err
 	})
 }

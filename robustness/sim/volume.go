@@ -67,7 +67,7 @@ func (m *machine) removeSideFiles() {
 func (m *machine) saveSnapshot() (path string, err error) {
 	var data []byte
 	err = m.call(func(_ context.Context, running *member.Member) error {
-		db, err := running.OpenDatabase()
+		db, err := running.Snapshots.OpenDatabase()
 		if err != nil {
 			return err
 		}

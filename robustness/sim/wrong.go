@@ -282,7 +282,9 @@ func (d *divergence) tryLeader(target *machine) {
 func (d *divergence) moveLeader(target *machine) error {
 	for _, m := range without(d.voters, target) {
 		if m.leads() {
-			_ = m.call(func(ctx context.Context, running *member.Member) error { return running.MoveLeader(ctx, target.id) })
+			_ = m.call(func(ctx context.Context, running *member.Member) error {
+				return running.Leadership.Move(ctx, target.id)
+			})
 		}
 	}
 	if !target.leads() {

@@ -47,7 +47,7 @@ func (d *divergence) describeCopies() string {
 
 // watch samples a member until it stops. It runs inside the process.
 func (d *divergence) watch(serving context.Context, p *process, running *member.Member) {
-	trusted, cancel := running.WhileTrusted(serving)
+	trusted, cancel := running.Health.WhileServing(serving)
 	defer cancel()
 	distrusted := trusted.Done() // a repair may begin before the next tick
 	for ticks := time.Tick(d.setup.stretch(accountInterval)); serving.Err() == nil; {
@@ -68,7 +68,7 @@ func (d *divergence) sample(p *process, running *member.Member) {
 		return err
 	}
 	refusal := running.Read(read)
-	if refusal != nil && running.View(read) != nil {
+	if refusal != nil && running.Store.View(read) != nil {
 		return
 	}
 	changed := r.holds != found

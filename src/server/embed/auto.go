@@ -47,7 +47,7 @@ func (s *Server) Drain(ctx context.Context) {
 
 // awaitAuth keeps clients out until --root-password-file has taken effect. It returns false if the server stops first.
 func (s *Server) awaitAuth() bool {
-	for s.cfg.Security.RootPasswordFile != "" && !s.Member.Auth().Enabled() {
+	for s.cfg.Security.RootPasswordFile != "" && !s.Member.Store.Auth.View().Enabled() {
 		s.authPending.Store(true)
 		if s.standIn == nil {
 			if err := s.openStandIn(); err != nil {

@@ -160,7 +160,7 @@ func TestBalancerStreamEndsAsUnavailableOnStop(t *testing.T) {
 	b, result := startBalancer(t, 0), make(chan string, 1)
 	b.expectHealthy()
 	go func() { result <- b.call(pb.Watch_Watch_FullMethodName, nil) }()
-	b.Eventually(b.s.Member.Budget().Clients, "60s").ShouldNot(BeEmpty())
+	b.Eventually(b.s.Member.Budget.Clients, "60s").ShouldNot(BeEmpty())
 	b.s.grpc.GracefulStop()
 	b.Expect(<-result).To(HavePrefix("14"))
 }
@@ -183,7 +183,7 @@ func TestBalancerKeepsItsConnectionWhenACallStalls(t *testing.T) {
 		go func() { stalled <- b.call(pb.KV_Put_FullMethodName, body) }()
 		b.Expect(io.CopyN(send, framed(largePut), 500_000)).Error().NotTo(HaveOccurred())
 	}
-	b.Eventually(func() int64 { return b.s.Member.Budget().Stats().UsedBytes[budget.LargeRequests] }, "60s").ShouldNot(BeZero())
+	b.Eventually(func() int64 { return b.s.Member.Budget.Stats().UsedBytes[budget.LargeRequests] }, "60s").ShouldNot(BeZero())
 
 	b.Expect(b.call(pb.KV_Put_FullMethodName, framed(largePut))).To(Equal("0"))
 	b.Expect(<-stalled).NotTo(Equal("0"))

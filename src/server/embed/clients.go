@@ -69,7 +69,7 @@ func (s *Server) openClients() (err error) {
 		options.Tracing = s.tracing.Handler()
 	}
 	var shortcut grpc.UnaryClientInterceptor
-	s.grpc, shortcut = rpc.NewServerWithShortcut(s.Member, options)
+	s.grpc, shortcut = rpc.NewServer(s.Member, options)
 	s.web.metrics = metrics.Handler(metrics.Options{
 		Config: s.cfg, Member: s.Member, Calls: s.calls, Checks: &s.checks, Audit: s.audits, Certificates: s.certificates, Connections: s.limits.stats,
 		Repairs: s.repairs, Additional: s.userMetrics,
@@ -77,8 +77,8 @@ func (s *Server) openClients() (err error) {
 	if s.cfg.HTTP.EnableGateway {
 		s.web.gateway, err = jsonapi.New(s.grpc, jsonapi.Options{
 			MaxMessageBytes: jsonSizeFactor * (s.Member.MaxRequestBytes() + rpc.OverheadBytes),
-			UnadmittedBytes: s.Member.Budget().Stats().LimitBytes / 16,
-			AuthEnabled:     func() bool { return s.Member.Auth().Enabled() },
+			UnadmittedBytes: s.Member.Budget.Stats().LimitBytes / 16,
+			AuthEnabled:     func() bool { return s.Member.Store.Auth.View().Enabled() },
 			Shortcut:        shortcut,
 		})
 		if err != nil {
@@ -99,7 +99,7 @@ func (s *Server) openClients() (err error) {
 	s.logger.Info("now serving peer/client/metrics")
 	s.loops.Go(func() {
 		select {
-		case <-s.Member.Leaving(): // new requests should go to other members
+		case <-s.Member.Links.Leaving(): // new requests should go to other members
 			ctx, cancel := context.WithTimeout(context.Background(), stopTimeout/2)
 			defer cancel()
 			s.web.drainGRPC(ctx, s.grpc)
@@ -111,7 +111,7 @@ func (s *Server) openClients() (err error) {
 
 // holdsClients reports whether gRPC clients other than quoin's wait for their handshake, as they do until an etcd member has joined.
 // Such a client uses another endpoint meanwhile, or waits if it has none.
-func (s *Server) holdsClients() bool { return !s.opened.Load() || !s.Member.TakesClients() }
+func (s *Server) holdsClients() bool { return !s.opened.Load() || !s.Member.Readiness.TakesClients() }
 
 // minPingInterval returns rpc.Options.KeepAliveMinTime. etcd does not limit pings on a TLS port that also serves HTTP. Here all ports
 // share one gRPC server, so one such port lifts the limit for all.
@@ -126,7 +126,7 @@ func (s *Server) minPingInterval() time.Duration {
 // servePorts serves a group of listeners with the same protocols. They were opened for urls.
 func (s *Server) servePorts(listeners []net.Listener, urls []url.URL, speak oneport.Options, handler http.Handler) {
 	server := s.newHTTPServer(&s.web, handler)
-	overload.Account(server, s.Member.Budget())
+	overload.Account(server, s.Member.Budget)
 	addrs := listenAddrs(urls)
 	for i, l := range listeners {
 		s.servePort(&s.web, l, speak, s.grpc, server)

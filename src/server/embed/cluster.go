@@ -24,7 +24,7 @@ type ClusterMember struct {
 func (m *ClusterMember) IsStarted() bool { return m.Name != "" }
 
 // ID identifies the cluster.
-func (c Cluster) ID() types.ID { return types.ID(c.member.ClusterID()) }
+func (c Cluster) ID() types.ID { return types.ID(c.member.ClusterID) }
 
 // ClientURLs are the addresses that all members advertise to clients, sorted.
 func (c Cluster) ClientURLs() []string {
@@ -39,7 +39,7 @@ func (c Cluster) ClientURLs() []string {
 // Members lists the members by id.
 func (c Cluster) Members() []*ClusterMember {
 	var all []*ClusterMember
-	for _, m := range c.member.Members() {
+	for _, m := range c.member.Topology.Members() {
 		all = append(all, &ClusterMember{ID: types.ID(m.ID), Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, IsLearner: m.IsLearner})
 	}
 	return all

@@ -93,12 +93,12 @@ func TestThreeMembersFindEachOther(t *testing.T) {
 	var urls []string
 	for i, s := range servers {
 		w.Eventually(s.Serving(), "30s").Should(BeClosed())
-		w.Expect(s.Member.ClusterID()).To(Equal(servers[0].Member.ClusterID()))
-		w.Expect(s.Member.Members()).To(HaveLen(3))
+		w.Expect(s.Member.ClusterID).To(Equal(servers[0].Member.ClusterID))
+		w.Expect(s.Member.Topology.Members()).To(HaveLen(3))
 		urls = append(urls, cfgs[i].ListenPeerURLs[0].String())
 	}
 	// The ids are those that etcd gives: they come from the URLs and the token of the registry.
-	w.Expect(servers[0].Member.ID()).To(Equal(membership.FoundingID(urls[:1], "t")))
+	w.Expect(servers[0].Member.ID).To(Equal(membership.FoundingID(urls[:1], "t")))
 
 	// A fourth one is too late, and leaves nothing behind.
 	late := discovered(t, "late", endpoint, "t")

@@ -40,11 +40,11 @@ func (s *Server) stopClients() {
 // finishingCalls reports whether there are calls to wait for. The clients of a removed or failed member are better off elsewhere.
 func (s *Server) finishingCalls() bool {
 	select {
-	case <-s.Member.Leaving():
+	case <-s.Member.Links.Leaving():
 		return false
 	default:
-		quorum := s.Member.QuorumConnected()
-		return !s.hasFailed.Load() && (quorum && s.web.finiteRequests.Load() > 0 || s.Member.Budget().HasFiniteCalls(quorum))
+		quorum := s.Member.Topology.QuorumConnected(time.Now())
+		return !s.hasFailed.Load() && (quorum && s.web.finiteRequests.Load() > 0 || s.Member.Budget.HasFiniteCalls(quorum))
 	}
 }
 

@@ -44,7 +44,7 @@ func TestSlowReaderFinishesDuringStop(t *testing.T) {
 			w.Expect(err).NotTo(HaveOccurred())
 			w.Expect(stream.SendMsg(c.request)).To(Succeed())
 			w.Expect(stream.Header()).NotTo(BeNil())
-			w.Eventually(s.Member.Budget().HasFiniteCalls, "30s").WithArguments(false).Should(BeTrue(), "the call needs no quorum")
+			w.Eventually(s.Member.Budget.HasFiniteCalls, "30s").WithArguments(false).Should(BeTrue(), "the call needs no quorum")
 			stopSlowly(w, s)
 			for err == nil {
 				err = stream.RecvMsg(c.response)
@@ -74,7 +74,7 @@ func TestSlowWriterFinishesDuringStop(t *testing.T) {
 					result <- response.Status + grpcStatusOf(response)
 				}
 			}()
-			b.Eventually(b.s.Member.Budget().Clients, "60s").ShouldNot(BeEmpty())
+			b.Eventually(b.s.Member.Budget.Clients, "60s").ShouldNot(BeEmpty())
 			stopSlowly(b.WithT, b.s)
 			_, err := io.Copy(send, c.body)
 			_ = send.CloseWithError(err)
@@ -127,7 +127,7 @@ func TestEndlessCallsDoNotDelayStop(t *testing.T) {
 	defer idle.CloseNow()
 	dial(t, s.ClientAddrs()[0])
 	w.Eventually(func() (open int) {
-		for _, client := range s.Member.Budget().Clients() {
+		for _, client := range s.Member.Budget.Clients() {
 			open += client.Calls
 		}
 		return open

@@ -22,7 +22,9 @@ import (
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/cluster/autocluster"
 	"quoin.dev/server/internal/consensus/peer"
+	"quoin.dev/server/internal/data/datadir"
 	"quoin.dev/server/internal/limits/memlimit"
+	"quoin.dev/server/internal/safety/repair"
 	"quoin.dev/server/member"
 	"quoin.dev/server/metrics"
 	"quoin.dev/server/port/certs"
@@ -38,12 +40,12 @@ const (
 
 // Server is a running member with its network. Its methods may be called from any goroutine.
 type Server struct {
-	// Member is the underlying member, for operations that Server does not expose.
+	// Member is the underlying member. It is for cmd/quoin only, and may change in any release.
 	Member *member.Member
 
 	fs        vfs.FS
 	cfg       *config.Config
-	lock      *member.DirectoryLock // outlasts the listeners, whose socket files a successor replaces
+	lock      *datadir.Lock // outlasts the listeners, whose socket files a successor replaces
 	inherited *inheritedSockets
 	memory    *memoryListener
 	logger    *zap.Logger
@@ -55,7 +57,7 @@ type Server struct {
 	clients   clientListeners
 	limits    *limiters
 	web       web
-	repairs   *member.RepairTracker
+	repairs   *repair.Tracker
 	tasks     *meter.Tasks
 	standIn   *standIn // nil unless a repair or a wait keeps the member from serving; owned by start, then serveClients, then Stop
 	// The next four fields come from the embedding program.
@@ -112,16 +114,19 @@ type Options struct {
 	Services func(*grpc.Server)
 	// FS holds the write-ahead log; nil means the OS file system. It allows disk fault injection.
 	FS vfs.FS
-	// Repairs records disk damage and its repair, for the metrics. Pass the same one to each start of a member. It may be nil.
-	Repairs *member.RepairTracker
 	// Context cancels a start that waits: for another process to release the data directory, or for its peers, to repair disk damage
 	// or with --initial-cluster-state=auto. It may be nil.
 	Context context.Context
-	// Tasks, if not nil, shows the progress of long operations, from the load of the database on.
-	Tasks *meter.Tasks
 	// Restarted means that the program starts the member again by itself, as after damage. --force-new-cluster then does not apply.
 	// Leave it set in the configuration: a start without it allows the next one to force a new cluster again.
 	Restarted bool
+
+	// The remaining fields are for cmd/quoin only, and may change in any release.
+
+	// Repairs records disk damage and its repair, for the metrics. Pass the same one to each start of a member. It may be nil.
+	Repairs *repair.Tracker
+	// Tasks, if not nil, shows the progress of long operations, from the load of the database on.
+	Tasks *meter.Tasks
 }
 
 // Start starts a member. logger may be nil. Startup can be slow when the WAL is large or a joining member has to query its peers.
@@ -141,7 +146,7 @@ func StartWith(cfg *config.Config, o Options) (*Server, error) {
 	}
 	s := &Server{
 		fs:          o.FS,
-		repairs:     cmp.Or(o.Repairs, new(member.RepairTracker)),
+		repairs:     cmp.Or(o.Repairs, new(repair.Tracker)),
 		tasks:       cmp.Or(o.Tasks, meter.NewTasks(o.Logger)),
 		cfg:         cfg,
 		calls:       rpc.NewMeter(cfg.Metrics == "extensive"),
@@ -219,14 +224,14 @@ func (s *Server) start(o Options) error {
 	if err != nil {
 		return err
 	}
-	s.limits.budget.Store(s.Member.Budget())
+	s.limits.budget.Store(s.Member.Budget)
 	s.peerPort.Attach(s.Member)
 	s.loops.Go(s.serveClients)
 	s.loops.Go(func() {
 		memory.Follow(s.stopping, func(now memlimit.Limit) {
 			now.Log(s.logger)
 			s.limits.memory.SetLimit(now)
-			s.Member.Budget().SetLimit(now.Bytes)
+			s.Member.Budget.SetLimit(now.Bytes)
 		})
 	})
 	s.loops.Go(func() { s.certs.Watch(s.stopping) })
@@ -244,7 +249,7 @@ func (s *Server) Serving() <-chan struct{} { return s.serving }
 
 // Removed is closed when the member has been removed from its cluster. The caller must then stop it. Its data cannot be reused.
 // With --initial-cluster-state=auto, the next Start waits until it can join as a new member.
-func (s *Server) Removed() <-chan struct{} { return s.Member.Removed() }
+func (s *Server) Removed() <-chan struct{} { return s.Member.Links.Removed() }
 
 // ErrStopped is returned once the server has been stopped.
 var ErrStopped = errors.New("embed: the server was stopped")
@@ -292,7 +297,7 @@ func (s *Server) serveClients() {
 	select {
 	case <-s.Member.Ready():
 		// An undecided comparison must not keep operators from asking for the status.
-		if !s.await(s.Member.Compared()) || s.failedCorruptCheck() {
+		if !s.await(s.Member.Health.Compared()) || s.failedCorruptCheck() {
 			return
 		}
 	case <-time.After(readyTimeout):
@@ -308,7 +313,7 @@ func (s *Server) serveClients() {
 		return
 	}
 	close(s.serving)
-	if !s.await(s.Member.Ready()) || !s.await(s.Member.Compared()) {
+	if !s.await(s.Member.Ready()) || !s.await(s.Member.Health.Compared()) {
 		return
 	}
 	// A member that cannot compare its data serves, but still exits if a later comparison fails.
@@ -334,7 +339,7 @@ func (s *Server) await(event <-chan struct{}) bool {
 func (s *Server) failedCorruptCheck() bool {
 	ended, cancel := context.WithCancel(context.Background())
 	cancel()
-	err := s.Member.CompareFirst(ended)
+	err := s.Member.Arbiter.CompareFirst(ended)
 	if err == nil || errors.Is(err, context.Canceled) {
 		return false
 	}
@@ -350,7 +355,7 @@ func (s *Server) initialCorruptCheck() bool {
 		s.await(ctx.Done())
 		cancel()
 	}()
-	err := s.Member.CompareFirst(ctx)
+	err := s.Member.Arbiter.CompareFirst(ctx)
 	if err != nil && ctx.Err() == nil {
 		s.fail(err)
 	}

@@ -28,7 +28,7 @@ import (
 
 	"quoin.dev/pkg/testkit"
 	"quoin.dev/server/config"
-	"quoin.dev/server/member"
+	"quoin.dev/server/internal/consensus/peerhttp"
 )
 
 // settings are those of a cluster of one on ports that the system picks.
@@ -118,14 +118,14 @@ func TestOnePortServesBothProtocols(t *testing.T) {
 	w.Expect(err).NotTo(HaveOccurred())
 	w.Expect(h.Status).To(Equal(healthpb.HealthCheckResponse_SERVING))
 
-	w.Eventually(s.Member.Versions, "30s").Should(HaveField("Storage", "3.7.0"), "they change no more")
+	w.Eventually(s.Member.ReportVersions, "30s").Should(HaveField("Storage", "3.7.0"), "they change no more")
 	for _, side := range []net.Addr{s.ClientAddrs()[0], s.PeerAddrs()[0]} {
 		response, err := http.Get("http://" + side.String() + "/version")
 		w.Expect(err).NotTo(HaveOccurred())
-		var v member.Versions
+		var v peerhttp.Versions
 		w.Expect(json.NewDecoder(response.Body).Decode(&v)).To(Succeed())
 		w.Expect(response.Body.Close()).To(Succeed())
-		w.Expect(v).To(Equal(s.Member.Versions()))
+		w.Expect(v).To(Equal(s.Member.ReportVersions()))
 	}
 	// Profiles are for who asked for them.
 	response, err := http.Get("http://" + address + "/debug/pprof/")

@@ -74,7 +74,7 @@ func TestFollowerMovesLeader(t *testing.T) {
 	followers := slices.DeleteFunc(startThree(t), func(e *Etcd) bool { return e.Server.IsLeader() })
 	s := followers[0].Server
 	w.Expect(s.MoveLeader(t.Context(), s.Lead(), 1)).To(MatchError(leadership.ErrBadTransferee))
-	w.Expect(s.server.Member.MoveLeader(t.Context(), uint64(s.ID()))).To(MatchError(errs.ErrNotLeader), "the RPC needs the leader")
+	w.Expect(s.server.Member.Leadership.Move(t.Context(), uint64(s.ID()))).To(MatchError(errs.ErrNotLeader), "the RPC needs the leader")
 	for _, target := range []*EtcdServer{followers[1].Server, s} {
 		changed := s.LeaderChangedNotify()
 		w.Expect(s.MoveLeader(t.Context(), s.Lead(), uint64(target.ID()))).To(Succeed())
@@ -88,7 +88,7 @@ func TestRemovedMemberNotifies(t *testing.T) {
 	w := NewWithT(t)
 	members := startThree(t)
 	stays, removed := members[0], members[2]
-	_, err := stays.Server.server.Member.RemoveMember(t.Context(), uint64(removed.Server.ID()))
+	_, err := stays.Server.server.Member.Reconfig.Remove(t.Context(), uint64(removed.Server.ID()))
 	w.Expect(err).NotTo(HaveOccurred())
 	w.Eventually(removed.Server.StopNotify(), time.Minute).Should(BeClosed())
 	w.Expect(removed.Server.ErrNotify()).To(Receive(&err))
@@ -112,7 +112,7 @@ func TestEmptiedFirstMemberStartsOver(t *testing.T) {
 	var list []string
 	for i, cfg := range configs {
 		if i > 0 {
-			_, _, err := members[0].Server.server.Member.AddMember(t.Context(), []string{cfg.AdvertisePeerUrls[0].String()}, false)
+			_, _, err := members[0].Server.server.Member.Reconfig.Add(t.Context(), []string{cfg.AdvertisePeerUrls[0].String()}, false)
 			w.Expect(err).NotTo(HaveOccurred())
 			cfg.ClusterState = ClusterStateFlagExisting
 		}

@@ -9,12 +9,12 @@ import (
 	"quoin.dev/client"
 	"quoin.dev/pkg/types"
 
-	"quoin.dev/server/member"
+	"quoin.dev/server/errs"
 )
 
 // ErrStartOver reports that this member lost its data, and bootstrapped an empty cluster before its peers reached it. Etcd.Err,
 // EtcdServer.ErrNotify and Server.Failed deliver it. Close the member and start it with the same settings, so that it rejoins.
-var ErrStartOver = member.ErrStartOver
+var ErrStartOver = errs.ErrStartOver
 
 // ErrMemberRemoved reports that the cluster has removed this member. To join again, it needs an empty data directory.
 var ErrMemberRemoved error = removedError{}
@@ -70,7 +70,7 @@ func (s *EtcdServer) Client() (*client.Client, error) { return s.server.Client()
 func (s *EtcdServer) Cluster() Cluster { return Cluster{s.server.Member} }
 
 // MemberID identifies this member.
-func (s *EtcdServer) MemberID() types.ID { return types.ID(s.server.Member.ID()) }
+func (s *EtcdServer) MemberID() types.ID { return types.ID(s.server.Member.ID) }
 
 // ID is MemberID.
 func (s *EtcdServer) ID() types.ID { return s.MemberID() }
@@ -82,7 +82,7 @@ func (s *EtcdServer) Leader() types.ID { return types.ID(s.Lead()) }
 func (s *EtcdServer) Lead() uint64 { return s.server.Member.Status().Leader }
 
 // IsLeader reports whether this member is the leader.
-func (s *EtcdServer) IsLeader() bool { return s.Lead() == s.server.Member.ID() }
+func (s *EtcdServer) IsLeader() bool { return s.Lead() == s.server.Member.ID }
 
 // IsLearner reports whether this member is a learner.
 func (s *EtcdServer) IsLearner() bool { return s.server.Member.IsLearner() }
@@ -99,11 +99,13 @@ func (s *EtcdServer) AppliedIndex() uint64 { return s.server.Member.Status().App
 // MoveLeader transfers leadership to a voter, and waits until that voter is the leader. This member need not be the leader. Errors:
 // leadership.ErrBadTransferee, leadership.ErrTransferTimeout.
 func (s *EtcdServer) MoveLeader(ctx context.Context, _, transferee uint64) error {
-	return s.server.Member.RequestMoveLeader(ctx, transferee)
+	return s.server.Member.Leadership.RequestMove(ctx, transferee)
 }
 
 // LeaderChangedNotify is closed when a leader next becomes known. Call it again for each change.
-func (s *EtcdServer) LeaderChangedNotify() <-chan struct{} { return s.server.Member.NextElection() }
+func (s *EtcdServer) LeaderChangedNotify() <-chan struct{} {
+	return s.server.Member.LeaderTracker.NextElection()
+}
 
 // Defragment returns the database's free pages to the file system. The member keeps serving meanwhile.
 func (s *EtcdServer) Defragment() error { return s.server.Member.Defragment(context.Background()) }

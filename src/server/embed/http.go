@@ -3,11 +3,13 @@ package embed
 import (
 	"net/http"
 	"strings"
+	"time"
 
 	"golang.org/x/net/trace"
 
 	"quoin.dev/pkg/scrape"
 	"quoin.dev/server/config"
+	"quoin.dev/server/member"
 	"quoin.dev/server/port/jsonapi"
 	"quoin.dev/server/port/probe"
 	"quoin.dev/server/port/webguard"
@@ -46,7 +48,21 @@ func (s *Server) redirectHTTP(api http.Handler, refusal func() error) http.Handl
 // metricsHandler serves metrics and health checks, on the client ports and the dedicated metrics ports.
 func (s *Server) metricsHandler() *http.ServeMux {
 	mux := http.NewServeMux()
-	probe.Register(mux, s.Member, &s.checks)
+	probe.Register(mux, probedMember{s.Member}, &s.checks)
 	mux.Handle("/metrics", scrape.InTurn(s.web.metrics)) // each kind of port has its own queue, so that clients cannot delay monitoring
 	return mux
 }
+
+// probedMember implements probe.Member.
+type probedMember struct{ *member.Member }
+
+// probe.Register looks for these methods at run time.
+var _ interface {
+	ElectionTimeout() time.Duration
+	QuorumStalled() bool
+} = probedMember{}
+
+func (m probedMember) HasLeader() bool                    { return m.LeaderTracker.HasLeader() }
+func (m probedMember) Health() ([]error, <-chan struct{}) { return m.Member.Health.Reasons() }
+func (m probedMember) QuorumStalled() bool                { return m.Topology.QuorumStalled() }
+func (m probedMember) ElectionTimeout() time.Duration     { return m.Config.Raft.ElectionTimeout }

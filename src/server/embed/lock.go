@@ -9,13 +9,13 @@ import (
 
 	"quoin.dev/pkg/vfs"
 
-	"quoin.dev/server/member"
+	"quoin.dev/server/internal/data/datadir"
 )
 
 // lockDirectory waits until no other process uses the data directory. The ports stay closed meanwhile: they would take connections
 // from that process, and replace its socket files.
 func (s *Server) lockDirectory(ctx context.Context) error {
-	s.lock = &member.DirectoryLock{Config: s.cfg, Logger: s.logger, FS: vfs.OS(), WALFS: s.fs}
+	s.lock = &datadir.Lock{Config: s.cfg, Logger: s.logger, FS: vfs.OS(), WALFS: s.fs}
 	if s.lock.TakeUnused() == nil {
 		return nil
 	}

@@ -61,7 +61,7 @@ func (m *smallMember) connect() *grpc.ClientConn {
 	return conn
 }
 
-func (m *smallMember) stats() budget.Stats { return m.s.Member.Budget().Stats() }
+func (m *smallMember) stats() budget.Stats { return m.s.Member.Budget.Stats() }
 
 func (m *smallMember) awaitUse(u budget.Use, matcher OmegaMatcher) {
 	m.t.Helper()
@@ -70,7 +70,7 @@ func (m *smallMember) awaitUse(u budget.Use, matcher OmegaMatcher) {
 
 func (m *smallMember) awaitNoCalls() {
 	m.t.Helper()
-	m.Eventually(m.s.Member.Budget().Clients, "60s").Should(BeEmpty())
+	m.Eventually(m.s.Member.Budget.Clients, "60s").Should(BeEmpty())
 }
 
 // requestWithoutReading returns once the response to a read of everything is built.

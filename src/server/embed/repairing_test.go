@@ -12,7 +12,7 @@ import (
 	"quoin.dev/pkg/damage"
 
 	"quoin.dev/server/errs"
-	"quoin.dev/server/member"
+	"quoin.dev/server/internal/safety/repair"
 )
 
 func TestEmbeddedMemberReportsDamageAndRepairsAtItsNextStart(t *testing.T) {
@@ -46,7 +46,7 @@ func TestEmbeddedMemberReportsDamageAndRepairsAtItsNextStart(t *testing.T) {
 
 func TestStartThatFindsNoDamageEndsTheRepair(t *testing.T) {
 	w := NewWithT(t)
-	var repairs member.RepairTracker
+	var repairs repair.Tracker
 	repairs.Found(damage.Errorf(damage.Database, "a bit flipped in memory"))
 	s, err := StartWith(settings(t), Options{Repairs: &repairs})
 	w.Expect(err).NotTo(HaveOccurred())

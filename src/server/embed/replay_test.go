@@ -96,8 +96,8 @@ func newReplay(t *testing.T, captures []*capture) *replay {
 	for _, s := range servers {
 		NewWithT(t).Eventually(s.Member.Ready(), "30s").Should(BeClosed())
 		NewWithT(t).Eventually(s.Serving(), "30s").Should(BeClosed())
-		NewWithT(t).Eventually(s.Member.Versions, "30s").Should(HaveField("Storage", "3.7.0"))
-		if s.Member.Status().Leader != s.Member.ID() && r.target == nil {
+		NewWithT(t).Eventually(s.Member.ReportVersions, "30s").Should(HaveField("Storage", "3.7.0"))
+		if s.Member.Status().Leader != s.Member.ID && r.target == nil {
 			r.target = s
 		} else {
 			r.others = append(r.others, s)
@@ -123,15 +123,15 @@ func (r *replay) learnMembers(t *testing.T, captures []*capture) {
 		if m.Name != "h1" {
 			s, others = others[0], others[1:]
 		}
-		r.learnID(m.ID, s.Member.ID())
-		for _, own := range s.Member.Members() {
-			if own.ID == s.Member.ID() {
+		r.learnID(m.ID, s.Member.ID)
+		for _, own := range s.Member.Topology.Members() {
+			if own.ID == s.Member.ID {
 				r.ours[m.PeerURLs[0]], r.ours[m.ClientURLs[0]] = own.PeerURLs[0], own.ClientURLs[0]
 				r.ours[`"name":"`+m.Name+`"`] = `"name":"` + own.Name + `"`
 			}
 		}
 	}
-	r.learnID(0xd9d0e930d0ede082, r.target.Member.ClusterID())
+	r.learnID(0xd9d0e930d0ede082, r.target.Member.ClusterID)
 }
 
 func (r *replay) learnID(theirs, ours uint64) {
@@ -399,7 +399,7 @@ func TestHTTPIsThatOfEtcd(t *testing.T) {
 	for _, s := range r.others {
 		s.Stop()
 	}
-	w.Eventually(r.target.Member.HasLeader, "30s").Should(BeFalse())
+	w.Eventually(r.target.Member.LeaderTracker.HasLeader, "30s").Should(BeFalse())
 	// Without a quorum, requests change nothing, and some wait for a timeout. So they are sent together.
 	captures = captures[lost:]
 	responses, errs := make([]answer, len(captures)), make([]error, len(captures))

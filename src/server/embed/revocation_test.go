@@ -95,7 +95,7 @@ func TestMemberDisconnectsFromARevokedPeer(t *testing.T) {
 	cfg := secured(t, ca)
 	cfg.Security.PeerTLS.CRLFile = ca.Revoke()
 	s := startServing(t, cfg)
-	_, _, err = s.Member.AddMember(t.Context(), []string{peer.URL}, true)
+	_, _, err = s.Member.Reconfig.Add(t.Context(), []string{peer.URL}, true)
 	w.Expect(err).NotTo(HaveOccurred())
 	var closed <-chan struct{}
 	w.Eventually(streams, "20s").Should(Receive(&closed))

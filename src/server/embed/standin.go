@@ -121,7 +121,7 @@ func (s *Server) loading() error {
 // delay returns why the start takes long for another reason than the size of the database, or nil.
 func (s *Server) delay() error {
 	if p := s.repairs.Status().Current; p != nil {
-		return member.Repairing(p)
+		return repair.Describe(p)
 	}
 	if s.authPending.Load() {
 		return errAuthPending
@@ -139,7 +139,7 @@ func (s *Server) openStandIn() error {
 	reason := func() error {
 		err := cmp.Or(s.delay(), s.loading())
 		if err == nil && afterRepair.Load() {
-			return member.Repairing(nil)
+			return repair.Describe(nil)
 		}
 		return cmp.Or(err, over)
 	}

@@ -22,7 +22,7 @@ func (s *Server) serveVars(w http.ResponseWriter, r *http.Request) {
 	vars := map[string]json.RawMessage{}
 	expvar.Do(func(kv expvar.KeyValue) { vars[kv.Key] = json.RawMessage(kv.Value.String()) })
 	vars["cmdline"], _ = json.Marshal(webguard.RedactArgs(os.Args)) // strings always encode
-	if status, err := json.Marshal(s.Member.RaftStatus()); err == nil {
+	if status, err := json.Marshal(s.Member.Node.Status()); err == nil {
 		vars["raft.status"] = status
 	}
 	if limit, ok := overload.OpenFilesLimit(); ok {

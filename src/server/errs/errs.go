@@ -61,3 +61,17 @@ var (
 	// ErrUnconfirmed means that a peer has other data, and too few members respond to tell which is right. It clears when they do.
 	ErrUnconfirmed = errors.New("etcdserver: this member's data is not confirmed by a majority")
 )
+
+// ErrOutvoted takes the place of ErrDamaged, which it matches, if the files are intact but a majority has other data.
+var ErrOutvoted error = outvotedError{}
+
+type outvotedError struct{}
+
+func (outvotedError) Error() string {
+	return "etcdserver: a majority has outvoted this member's data, and it is stopping; use another endpoint"
+}
+
+func (outvotedError) Unwrap() error { return ErrDamaged }
+
+// ErrStartOver is a fatal error after which the caller should stop the member and start it again.
+var ErrStartOver = errors.New("member: this member lost its data and bootstrapped before its cluster reached it; it rejoins at its next start")

@@ -34,7 +34,7 @@ func TestChangedPeerURLIsLogged(t *testing.T) {
 		w.Expect(fields).To(HaveKeyWithValue("initial-advertise-peer-urls", []any{"http://127.0.0.1:2"}))
 		w.Expect(fields).To(HaveKeyWithValue("if-the-member-has-moved", MatchRegexp(`^quoinctl member update [0-9a-f]+ --peer-urls=http://127.0.0.1:2$`)))
 
-		_, err := m.UpdateMember(t.Context(), m.id, []string{"http://127.0.0.1:2"})
+		_, err := m.Reconfig.Update(t.Context(), m.ID, []string{"http://127.0.0.1:2"})
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Eventually(func() int {
 			return logs.FilterMessage("the member list now matches --initial-advertise-peer-urls").Len()

@@ -24,11 +24,11 @@ func TestRequestsAreRefusedWhenApplyingIsBehind(t *testing.T) {
 	m := startReady(t, cfg)
 	m.awaitVersion(t, "3.7.0")
 	w.Expect(m.do(t, &pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 7, TTL: 1000}})).To(Succeed())
-	m.store.LockApply() // blocks the apply loop
+	m.Store.LockApply() // blocks the apply loop
 	locked := true
 	defer func() {
 		if locked {
-			m.store.UnlockApply()
+			m.Store.UnlockApply()
 		}
 	}()
 	results := make(chan error, 100)
@@ -37,7 +37,7 @@ func TestRequestsAreRefusedWhenApplyingIsBehind(t *testing.T) {
 	for range 50 {
 		sent++
 		go func() { results <- m.do(t, putOf("k", 1)) }()
-		w.Eventually(func() bool { return m.node.Commit() >= m.store.Applied.Load()+uint64(sent) || len(results) > 0 }, soon).Should(BeTrue())
+		w.Eventually(func() bool { return m.Node.Commit() >= m.Store.Applied.Load()+uint64(sent) || len(results) > 0 }, soon).Should(BeTrue())
 		if refused = len(results) > 0; refused {
 			break
 		}
@@ -48,9 +48,9 @@ func TestRequestsAreRefusedWhenApplyingIsBehind(t *testing.T) {
 
 	revoked := make(chan error, 1)
 	go func() { revoked <- m.do(t, &pb.InternalRaftRequest{LeaseRevoke: &pb.LeaseRevokeRequest{ID: 7}}) }()
-	w.Eventually(func() uint64 { return m.node.Commit() - m.store.Applied.Load() }, soon).Should(BeNumerically(">=", sent))
+	w.Eventually(func() uint64 { return m.Node.Commit() - m.Store.Applied.Load() }, soon).Should(BeNumerically(">=", sent))
 	w.Expect(revoked).NotTo(Receive(), "it is in the log")
-	m.store.UnlockApply()
+	m.Store.UnlockApply()
 	locked = false
 	w.Eventually(revoked, soon).Should(Receive(BeNil()))
 	for range sent - 1 {

@@ -21,14 +21,14 @@ func TestMetricsOfAPeerEndWithItsMembership(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w, m := NewWithT(t), startReady(t, singleConfig(t))
 		peers := func() (ids []uint64) {
-			m.meter.Peers.Each(func(id uint64, _ *peer.Link) { ids = append(ids, id) })
+			m.Meter.Peers.Each(func(id uint64, _ *peer.Link) { ids = append(ids, id) })
 			return ids
 		}
-		added, _, err := m.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
+		added, _, err := m.Reconfig.Add(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
 		noError(t, err)
 		w.Eventually(peers, soon).Should(ConsistOf(added.ID), "a member that is only down")
-		w.Expect(m.RemoveMember(soonCtx(t), added.ID)).Error().To(Succeed())
-		m.meter.Peers.SendFailed(added.ID)
+		w.Expect(m.Reconfig.Remove(soonCtx(t), added.ID)).Error().To(Succeed())
+		m.Meter.Peers.SendFailed(added.ID)
 		w.Expect(peers()).To(BeEmpty())
 	})
 }
@@ -38,10 +38,10 @@ func TestOnlyTheLastCopiesOfTornSegmentsStay(t *testing.T) {
 		m := startReady(t, singleConfig(t))
 		var copies []string
 		for i := range 5 {
-			copies = append(copies, filepath.Join(m.cfg.WALPath(), fmt.Sprintf("%016x-%016x.wal.broken", i, i)))
+			copies = append(copies, filepath.Join(m.Config.WALPath(), fmt.Sprintf("%016x-%016x.wal.broken", i, i)))
 			noError(t, os.WriteFile(copies[i], nil, 0o600))
 		}
-		NewWithT(t).Eventually(filepath.Glob, "1m", "1s").WithArguments(filepath.Join(m.cfg.WALPath(), "*.broken")).Should(Equal(copies[3:]))
+		NewWithT(t).Eventually(filepath.Glob, "1m", "1s").WithArguments(filepath.Join(m.Config.WALPath(), "*.broken")).Should(Equal(copies[3:]))
 	})
 }
 
@@ -55,8 +55,8 @@ func TestPeerURLsWithIPv4InBrackets(t *testing.T) {
 			cfg.Cluster.InitialAdvertisePeerURLs[0], cfg.Cluster.InitialCluster = own, bracket(cfg.Cluster.InitialCluster)
 		})
 		c.start(t, 0, 1, 2)
-		noError(t, c.members[0].CompareFirst(soonCtx(t)))
-		NewWithT(t).Expect(c.members[0].topology.PeerURLs(c.members[1].id)).To(ConsistOf(bracket(c.ports[1].url)))
+		noError(t, c.members[0].Arbiter.CompareFirst(soonCtx(t)))
+		NewWithT(t).Expect(c.members[0].Topology.PeerURLs(c.members[1].ID)).To(ConsistOf(bracket(c.ports[1].url)))
 	})
 }
 
@@ -87,7 +87,7 @@ func TestFrequentTransfersDoNotKeepTheWholeLog(t *testing.T) {
 		m := c.members[0]
 		var sent []uint64
 		for range 4 {
-			position, db, _, err := m.snapshots.OpenForPeer()
+			position, db, _, err := m.Snapshots.OpenForPeer()
 			noError(t, err)
 			noError(t, db.Close())
 			sent = append(sent, position.GetMetadata().GetIndex())

@@ -27,11 +27,11 @@ import (
 // login authenticates a user, and returns the identity and the token.
 func (m *Member) login(t testing.TB, user string) (auth.Identity, string) {
 	t.Helper()
-	token, err := m.Authenticate(t.Context(), user, "password of "+user)
+	token, err := m.Access.Authenticate(t.Context(), user, "password of "+user)
 	if err != nil {
 		t.Fatalf("authenticate %s: %v", user, err)
 	}
-	who, err := m.Identify(t.Context(), Credentials{Token: token})
+	who, err := m.Access.Identify(t.Context(), auth.Credentials{Token: token})
 	if err != nil {
 		t.Fatalf("identify %s: %v", user, err)
 	}
@@ -42,7 +42,7 @@ func (m *Member) login(t testing.TB, user string) (auth.Identity, string) {
 func (m *Member) authRows(t testing.TB) map[string]string {
 	t.Helper()
 	rows := map[string]string{}
-	err := m.store.WithBackend(func(b *backend.Backend) error {
+	err := m.Store.WithBackend(func(b *backend.Backend) error {
 		view := b.View()
 		defer view.Close()
 		for _, bucket := range []backend.Bucket{backend.Auth, backend.AuthUsers, backend.AuthRoles} {
@@ -72,7 +72,7 @@ func (m *Member) putAs(ctx context.Context, who auth.Identity, r *pb.PutRequest)
 func (m *Member) enableAuth(t testing.TB) {
 	t.Helper()
 	for _, user := range []string{auth.Root, "u"} {
-		if err := m.AddUser(t.Context(), auth.Identity{}, &pb.AuthUserAddRequest{Name: user, Password: "password of " + user}); err != nil {
+		if err := m.Access.AddUser(t.Context(), auth.Identity{}, &pb.AuthUserAddRequest{Name: user, Password: "password of " + user}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -85,7 +85,7 @@ func (m *Member) enableAuth(t testing.TB) {
 		{AuthUserGrantRole: &pb.AuthUserGrantRoleRequest{User: auth.Root, Role: auth.Root}},
 		{AuthEnable: &pb.AuthEnableRequest{}},
 	} {
-		if _, err := m.Propose(t.Context(), r); err != nil {
+		if _, err := m.Proposer.Propose(t.Context(), r); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -108,7 +108,7 @@ func TestAuthStateIsTheSameOnAllMembers(t *testing.T) {
 		c.stop(late)
 		from.enableAuth(t)
 		u, token := from.login(t, "u")
-		root := from.access.Root()
+		root := from.Access.Root()
 		for i := range 60 {
 			w.Expect(from.putAs(t.Context(), u, &pb.PutRequest{Key: []byte("a" + strconv.Itoa(i%7))})).To(Succeed())
 		}
@@ -123,8 +123,8 @@ func TestAuthStateIsTheSameOnAllMembers(t *testing.T) {
 				w.Expect(m.ReadIndex(t.Context())).To(Succeed())
 			}
 			for _, m := range c.members {
-				w.Expect(m.Auth().Enabled()).To(BeTrue())
-				w.Expect(m.Auth().Revision()).To(Equal(from.Auth().Revision()))
+				w.Expect(m.Store.Auth.View().Enabled()).To(BeTrue())
+				w.Expect(m.Store.Auth.View().Revision()).To(Equal(from.Store.Auth.View().Revision()))
 				w.Expect(m.hash(t)).To(Equal(from.hash(t)))
 				w.Expect(m.authRows(t)).To(Equal(from.authRows(t)))
 			}
@@ -138,7 +138,7 @@ func TestAuthStateIsTheSameOnAllMembers(t *testing.T) {
 				w.Expect(m.putAs(t.Context(), who, &pb.PutRequest{Key: []byte("a"), Value: []byte(fmt.Sprint(round))})).To(Succeed())
 				w.Expect(m.putAs(t.Context(), who, &pb.PutRequest{Key: []byte("b")})).To(MatchError(auth.ErrPermissionDenied))
 				for _, other := range c.members {
-					same, err := other.Identify(t.Context(), Credentials{Token: fresh})
+					same, err := other.Access.Identify(t.Context(), auth.Credentials{Token: fresh})
 					w.Expect(err).NotTo(HaveOccurred(), "every member knows the token that one has made")
 					w.Expect(same).To(Equal(who))
 				}
@@ -154,26 +154,26 @@ func TestAuthStateIsTheSameOnAllMembers(t *testing.T) {
 			from = c.members[(late+1)%3]
 			expectSameState()
 		}
-		_, err := c.members[0].Identify(t.Context(), Credentials{Token: token})
+		_, err := c.members[0].Access.Identify(t.Context(), auth.Credentials{Token: token})
 		w.Expect(err).To(MatchError(auth.ErrInvalidAuthToken), "simple tokens do not survive a restart")
 
 		// A lease on a key that only root may write expires under every leader.
-		root = from.access.Root()
+		root = from.Access.Root()
 		for n := range 3 {
 			leads := c.members[n]
 			w.Eventually(func() uint64 {
 				if leader := c.leader(); leader >= 0 && leader != n {
-					c.members[leader].node.TransferLeader(leads.id)
+					c.members[leader].Node.TransferLeader(leads.ID)
 				}
-				return leads.node.Leader()
-			}, 2*soon, "100ms").Should(Equal(leads.id))
+				return leads.Node.Leader()
+			}, 2*soon, "100ms").Should(Equal(leads.ID))
 			_, err := from.LeaseGrant(t.Context(), root, &pb.LeaseGrantRequest{ID: int64(n + 1), TTL: 5})
 			w.Expect(err).NotTo(HaveOccurred())
 			w.Expect(from.putAs(t.Context(), root, &pb.PutRequest{Key: []byte("z"), Value: []byte("1"), Lease: int64(n + 1)})).To(Succeed())
 		}
 		for _, m := range c.members {
 			w.Eventually(func() string { return m.get(t, "z") }, soon).Should(BeEmpty())
-			w.Eventually(func() int { leases, _, _ := m.Leases(); return len(leases) }, soon).Should(BeZero())
+			w.Eventually(func() int { leases, _, _ := m.Leases.List(); return len(leases) }, soon).Should(BeZero())
 		}
 		expectSameState()
 	})
@@ -191,12 +191,12 @@ func TestLaggingMemberCatchesUpBeforeDenying(t *testing.T) {
 		w.Expect(behind.ReadIndex(t.Context())).To(Succeed())
 		for n := range 20 {
 			key := []byte(fmt.Sprint("new", n))
-			_, err := leads.ProposeFor(t.Context(), leads.access.Root(), &pb.InternalRaftRequest{AuthRoleGrantPermission: &pb.AuthRoleGrantPermissionRequest{
+			_, err := leads.ProposeFor(t.Context(), leads.Access.Root(), &pb.InternalRaftRequest{AuthRoleGrantPermission: &pb.AuthRoleGrantPermissionRequest{
 				Name: "r", Perm: &authpb.Permission{PermType: authpb.Permission_READWRITE, Key: key},
 			}})
 			w.Expect(err).NotTo(HaveOccurred())
 			// The follower may not have applied the grant. The identity has the leader's auth revision.
-			who := auth.Identity{User: "u", Revision: leads.Auth().Revision()}
+			who := auth.Identity{User: "u", Revision: leads.Store.Auth.View().Revision()}
 			w.Expect(behind.putAs(t.Context(), who, &pb.PutRequest{Key: key})).To(Succeed())
 		}
 	})
@@ -215,7 +215,7 @@ func TestDeniedRequestsAreNotProposed(t *testing.T) {
 		}
 		w.Expect(m.Status().Commit).To(Equal(before))
 		// A request that bypasses the first check is rejected when it is applied.
-		_, err := m.Propose(t.Context(), &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("a")}})
+		_, err := m.Proposer.Propose(t.Context(), &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("a")}})
 		w.Expect(err).To(MatchError(auth.ErrUserEmpty))
 		w.Expect(m.get(t, "a")).To(BeEmpty())
 	})
@@ -229,7 +229,7 @@ func TestWaitForAnUnappliedTokenEndsAtTheDeadline(t *testing.T) {
 		m.enableAuth(t)
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 		defer cancel()
-		_, err := m.Identify(ctx, Credentials{Token: "abcdefghijklmnop." + strconv.FormatUint(m.store.Applied.Load()+1_000, 10)})
+		_, err := m.Access.Identify(ctx, auth.Credentials{Token: "abcdefghijklmnop." + strconv.FormatUint(m.Store.Applied.Load()+1_000, 10)})
 		w.Expect(err).To(MatchError(auth.ErrInvalidAuthToken))
 	})
 }
@@ -250,13 +250,13 @@ func TestLoginDuringPasswordChanges(t *testing.T) {
 					changed <- nil
 					return
 				default:
-					err = m.ChangePassword(context.WithoutCancel(t.Context()), m.access.Root(), &pb.AuthUserChangePasswordRequest{Name: "u", Password: []string{"password of u", "other"}[n%2]})
+					err = m.Access.ChangePassword(context.WithoutCancel(t.Context()), m.Access.Root(), &pb.AuthUserChangePasswordRequest{Name: "u", Password: []string{"password of u", "other"}[n%2]})
 				}
 			}
 			changed <- err
 		}()
 		for range 50 {
-			token, err := m.Authenticate(t.Context(), "u", "password of u")
+			token, err := m.Access.Authenticate(t.Context(), "u", "password of u")
 			switch {
 			case err == nil:
 				w.Expect(token).NotTo(BeEmpty())
@@ -283,12 +283,12 @@ func TestSecretsStayOutOfTheLog(t *testing.T) {
 	w.Eventually(m.Ready(), soon).Should(BeClosed())
 	m.enableAuth(t)
 	_, token := m.login(t, "u")
-	w.Expect(m.ChangePassword(t.Context(), m.access.Root(), &pb.AuthUserChangePasswordRequest{Name: "u", Password: "a newer password"})).To(Succeed())
-	_, err := m.Authenticate(t.Context(), "u", "a wrong password")
+	w.Expect(m.Access.ChangePassword(t.Context(), m.Access.Root(), &pb.AuthUserChangePasswordRequest{Name: "u", Password: "a newer password"})).To(Succeed())
+	_, err := m.Access.Authenticate(t.Context(), "u", "a wrong password")
 	w.Expect(err).To(MatchError(auth.ErrAuthFailed))
-	_, err = m.Identify(t.Context(), Credentials{Token: token})
+	_, err = m.Access.Identify(t.Context(), auth.Credentials{Token: token})
 	w.Expect(err).To(MatchError(auth.ErrInvalidAuthToken))
-	hash, err := m.Auth().Password("u")
+	hash, err := m.Store.Auth.View().Password("u")
 	w.Expect(err).NotTo(HaveOccurred())
 	encoder := zapcore.NewJSONEncoder(zap.NewProductionEncoderConfig())
 	lines := 0
@@ -316,7 +316,7 @@ func TestLoginTimingDoesNotRevealUsers(t *testing.T) {
 	for range 5 {
 		for _, user := range []string{"unknown", "u"} { // in turns, so that a change of load affects both
 			started := time.Now()
-			_, err := m.Authenticate(t.Context(), user, "wrong")
+			_, err := m.Access.Authenticate(t.Context(), user, "wrong")
 			took[user] = append(took[user], time.Since(started))
 			w.Expect(err).To(MatchError(auth.ErrAuthFailed))
 		}
@@ -338,14 +338,14 @@ func TestManyTokensEndTheShortcutForKnownPasswords(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w, m := NewWithT(t), startReady(t, singleConfig(t))
 		m.enableAuth(t)
-		m.access.MaxCheapTokens = 3
-		hash, err := m.store.Auth.View().Password("root")
+		m.Access.MaxCheapTokens = 3
+		hash, err := m.Store.Auth.View().Password("root")
 		noError(t, err)
 		var first string
 		for i := range 6 {
 			_, token := m.login(t, "root")
 			first = cmp.Or(first, token)
-			w.Expect(m.access.Passwords.Forget(hash)).To(Equal(i <= m.access.MaxCheapTokens), "login %d is remembered", i)
+			w.Expect(m.Access.Passwords.Forget(hash)).To(Equal(i <= m.Access.MaxCheapTokens), "login %d is remembered", i)
 		}
 		_, valid := m.tokens.Lookup(t.Context(), first, 0)
 		w.Expect(valid).To(BeTrue())

@@ -16,7 +16,7 @@ func TestOldRevisionsAreCompacted(t *testing.T) {
 		cfg.Compaction.Period = 100 * time.Millisecond
 		m := startReady(t, cfg)
 		compacted := func() (revision int64) {
-			_ = m.View(func(s *apply.State) error {
+			_ = m.Store.View(func(s *apply.State) error {
 				revision = s.KV.CompactRevision()
 				return nil
 			})

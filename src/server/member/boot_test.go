@@ -28,7 +28,7 @@ func TestKeysSurviveARestart(t *testing.T) {
 		w := NewWithT(t)
 		cfg := singleConfig(t)
 		m := startReady(t, cfg)
-		id, cluster := m.ID(), m.ClusterID()
+		id, cluster := m.ID, m.ClusterID
 		m.put(t, "a", "1")
 		m.put(t, "a", "2")
 		before := m.hash(t)
@@ -37,10 +37,10 @@ func TestKeysSurviveARestart(t *testing.T) {
 		m = startReady(t, cfg)
 		w.Expect(m.get(t, "a")).To(Equal("2"))
 		w.Expect(m.hash(t)).To(Equal(before))
-		w.Expect(m.ID()).To(Equal(id))
-		w.Expect(m.ClusterID()).To(Equal(cluster))
+		w.Expect(m.ID).To(Equal(id))
+		w.Expect(m.ClusterID).To(Equal(cluster))
 		m.put(t, "b", "3")
-		w.Expect(m.Members()).To(HaveExactElements(HaveField("Name", "m0")))
+		w.Expect(m.Topology.Members()).To(HaveExactElements(HaveField("Name", "m0")))
 	})
 }
 
@@ -53,7 +53,7 @@ func TestDatabaseIsRebuiltFromTheWAL(t *testing.T) {
 		m.put(t, "a", "1")
 		before := m.hash(t)
 		m.Stop()
-		w.Expect(os.Remove(m.store.Path())).To(Succeed())
+		w.Expect(os.Remove(m.Store.Path())).To(Succeed())
 		m = startReady(t, cfg)
 		w.Expect(m.hash(t)).To(Equal(before))
 	})
@@ -86,15 +86,15 @@ func TestRefusedMembershipChangesStayRefused(t *testing.T) {
 		w := NewWithT(t)
 		cfg := singleConfig(t)
 		m := startReady(t, cfg)
-		same := membership.Member{ID: 77, PeerURLs: m.Members()[0].PeerURLs}
-		_, err := m.proposer.ChangeMembers(soonCtx(t), membership.AddChange(same))
+		same := membership.Member{ID: 77, PeerURLs: m.Topology.Members()[0].PeerURLs}
+		_, err := m.Proposer.ChangeMembers(soonCtx(t), membership.AddChange(same))
 		w.Expect(err).To(MatchError(membership.ErrPeerURLExists))
 		m.put(t, "a", "1")
 		m.Stop()
 
 		for range 2 {
 			m = startReady(t, cfg)
-			w.Expect(m.node.Status().Config.Voters.IDs()).To(Equal(map[uint64]struct{}{m.id: {}}))
+			w.Expect(m.Node.Status().Config.Voters.IDs()).To(Equal(map[uint64]struct{}{m.ID: {}}))
 			w.Expect(m.get(t, "a")).To(Equal("1"))
 			m.put(t, "b", "2")
 			m.Stop()
@@ -110,14 +110,14 @@ func stoppedMember(t *testing.T) (*Member, uint64) {
 		m.put(t, "a", value)
 	}
 	m.Stop()
-	return m, m.store.Applied.Load()
+	return m, m.Store.Applied.Load()
 }
 
 // copyDB copies the database of a stopped member, and raises the copy's consistent index to at least index.
 func copyDB(t *testing.T, m *Member, to string, index uint64) {
 	t.Helper()
 	w := NewWithT(t)
-	copyFile(t, m.store.Path(), to)
+	copyFile(t, m.Store.Path(), to)
 	b, err := backend.Open(backend.Options{Path: to})
 	w.Expect(err).NotTo(HaveOccurred())
 	applied, term := b.Applied()
@@ -132,7 +132,7 @@ func copyDB(t *testing.T, m *Member, to string, index uint64) {
 func interruptInstall(t *testing.T, m *Member, index uint64) {
 	t.Helper()
 	w := NewWithT(t)
-	dir, err := snap.Open(m.cfg.SnapDir(), snap.Options{})
+	dir, err := snap.Open(m.Config.SnapDir(), snap.Options{})
 	w.Expect(err).NotTo(HaveOccurred())
 	db := filepath.Join(t.TempDir(), "db")
 	copyDB(t, m, db, index)
@@ -141,13 +141,13 @@ func interruptInstall(t *testing.T, m *Member, index uint64) {
 	defer f.Close()
 	_, err = dir.SaveDB(f, index)
 	w.Expect(err).NotTo(HaveOccurred())
-	confState := &raftpb.ConfState{Voters: []uint64{m.id}}
-	snapshot := &raftpb.Snapshot{Data: []byte("{}"), Metadata: &raftpb.SnapshotMetadata{Index: new(index), Term: new(m.node.Term()), ConfState: confState}}
+	confState := &raftpb.ConfState{Voters: []uint64{m.ID}}
+	snapshot := &raftpb.Snapshot{Data: []byte("{}"), Metadata: &raftpb.SnapshotMetadata{Index: new(index), Term: new(m.Node.Term()), ConfState: confState}}
 	w.Expect(dir.Save(snapshot)).To(Succeed())
-	log, _, err := wal.Open(m.cfg.WALPath(), wal.Mark{}, wal.Options{FS: vfs.OS(), SegmentBytes: defaultSegments})
+	log, _, err := wal.Open(m.Config.WALPath(), wal.Mark{}, wal.Options{FS: vfs.OS(), SegmentBytes: defaultSegments})
 	w.Expect(err).NotTo(HaveOccurred())
-	w.Expect(log.AppendSnapshot(wal.Mark{Index: index, Term: m.node.Term(), ConfState: confState})).To(Succeed())
-	w.Expect(log.Append(&raftpb.HardState{Term: new(m.node.Term()), Vote: new(m.id), Commit: new(index)}, nil)).To(Succeed())
+	w.Expect(log.AppendSnapshot(wal.Mark{Index: index, Term: m.Node.Term(), ConfState: confState})).To(Succeed())
+	w.Expect(log.Append(&raftpb.HardState{Term: new(m.Node.Term()), Vote: new(m.ID), Commit: new(index)}, nil)).To(Succeed())
 	w.Expect(log.Sync()).To(Succeed())
 	w.Expect(log.Close()).To(Succeed())
 }
@@ -171,7 +171,7 @@ func TestLeaderThatLostItsCommitIndexSendsASnapshot(t *testing.T) {
 		c.stop(leader)
 		mark := wal.Mark{Index: m.lastSnapshot()}
 		mark.Term, _ = m.dir.Log.Term(mark.Index)
-		log, contents, err := wal.Open(m.cfg.WALPath(), mark, wal.Options{FS: vfs.OS(), SegmentBytes: defaultSegments})
+		log, contents, err := wal.Open(m.Config.WALPath(), mark, wal.Options{FS: vfs.OS(), SegmentBytes: defaultSegments})
 		w.Expect(err).NotTo(HaveOccurred())
 		contents.HardState.Commit = new(mark.Index)
 		w.Expect(log.Append(contents.HardState, nil)).To(Succeed())
@@ -187,15 +187,15 @@ func TestInterruptedInstallIsCompleted(t *testing.T) {
 		w := NewWithT(t)
 		m, last := stoppedMember(t)
 		interruptInstall(t, m, last+100)
-		w.Expect(os.Remove(m.store.Path())).To(Succeed()) // shows which database the member uses
-		m = startReady(t, m.cfg)
+		w.Expect(os.Remove(m.Store.Path())).To(Succeed()) // shows which database the member uses
+		m = startReady(t, m.Config)
 		w.Expect(m.get(t, "a")).To(Equal("3"))
 		w.Expect(m.lastSnapshot()).To(Equal(last + 100))
 		_, err := m.dir.Snaps.DBPath(last + 100)
 		w.Expect(err).To(MatchError(snap.ErrNoDB), "it is in place now")
 		m.put(t, "b", "1")
 		m.Stop()
-		m = startReady(t, m.cfg)
+		m = startReady(t, m.Config)
 		w.Expect(m.get(t, "b")).To(Equal("1"))
 	})
 }
@@ -210,11 +210,11 @@ func TestCompletedInstallIsNotUndone(t *testing.T) {
 		w.Expect(err).NotTo(HaveOccurred())
 		left, err := os.ReadFile(received)
 		w.Expect(err).NotTo(HaveOccurred())
-		m = startReady(t, m.cfg)
+		m = startReady(t, m.Config)
 		m.put(t, "a", "newer")
 		m.Stop()
 		w.Expect(os.WriteFile(received, left, 0o600)).To(Succeed())
-		m = startReady(t, m.cfg)
+		m = startReady(t, m.Config)
 		w.Expect(m.get(t, "a")).To(Equal("newer"))
 	})
 }
@@ -228,7 +228,7 @@ func TestSnapshotWithoutItsDatabaseIsRefused(t *testing.T) {
 		received, err := m.dir.Snaps.DBPath(last + 100)
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Expect(os.Remove(received)).To(Succeed())
-		w.Expect(startError(t, m.cfg)).To(MatchError(ContainSubstring(m.store.Path())))
+		w.Expect(startError(t, m.Config)).To(MatchError(ContainSubstring(m.Store.Path())))
 	})
 }
 
@@ -236,9 +236,9 @@ func TestDatabaseAheadOfTheLogIsRefused(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		m, last := stoppedMember(t)
-		copyDB(t, m, m.store.Path(), last+1)
-		w.Expect(startError(t, m.cfg)).To(MatchError(And(ContainSubstring("is at raft index"), ContainSubstring("do not belong together"))))
-		w.Expect(startError(t, m.cfg)).To(MatchError(ContainSubstring("do not belong together")), "again: the refusal has left nothing open")
+		copyDB(t, m, m.Store.Path(), last+1)
+		w.Expect(startError(t, m.Config)).To(MatchError(And(ContainSubstring("is at raft index"), ContainSubstring("do not belong together"))))
+		w.Expect(startError(t, m.Config)).To(MatchError(ContainSubstring("do not belong together")), "again: the refusal has left nothing open")
 	})
 }
 
@@ -246,10 +246,10 @@ func TestDatabaseWithoutALogIsRefused(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		m, _ := stoppedMember(t)
-		w.Expect(os.RemoveAll(m.cfg.WALPath())).To(Succeed())
-		w.Expect(startError(t, m.cfg)).To(MatchError(ContainSubstring("there is no WAL")))
-		m.cfg.WALDir = filepath.Join(t.TempDir(), "elsewhere")
-		w.Expect(startError(t, m.cfg)).To(MatchError(ContainSubstring("set --wal-dir to the directory that has its WAL")))
+		w.Expect(os.RemoveAll(m.Config.WALPath())).To(Succeed())
+		w.Expect(startError(t, m.Config)).To(MatchError(ContainSubstring("there is no WAL")))
+		m.Config.WALDir = filepath.Join(t.TempDir(), "elsewhere")
+		w.Expect(startError(t, m.Config)).To(MatchError(ContainSubstring("set --wal-dir to the directory that has its WAL")))
 	})
 }
 
@@ -297,14 +297,14 @@ func TestStartWaitsForADirectoryInUse(t *testing.T) {
 		m := startReady(t, singleConfig(t))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		_, err := Start(withDefaults(t, Options{Config: m.cfg, Context: ctx, Fatal: func(error) {}}))
+		_, err := Start(withDefaults(t, Options{Config: m.Config, Context: ctx, Fatal: func(error) {}}))
 		w.Expect(err).To(And(MatchError(vfs.ErrLocked), MatchError(context.DeadlineExceeded)))
 		m.put(t, "a", "1")
 
-		revision, err := m.Revision()
+		revision, err := m.Store.Revision()
 		w.Expect(err).NotTo(HaveOccurred())
 		time.AfterFunc(time.Minute, m.Stop)
-		w.Expect(startReady(t, m.cfg).Revision()).To(Equal(revision))
+		w.Expect(startReady(t, m.Config).Store.Revision()).To(Equal(revision))
 	})
 }
 
@@ -324,11 +324,11 @@ func TestRequestsToAStoppedMember(t *testing.T) {
 		w := NewWithT(t)
 		m := startReady(t, singleConfig(t))
 		m.Stop()
-		w.Expect(m.View(func(*apply.State) error { return nil })).To(MatchError(errs.ErrStopped))
+		w.Expect(m.Store.View(func(*apply.State) error { return nil })).To(MatchError(errs.ErrStopped))
 		w.Expect(m.Status().StorageVersion).To(BeEmpty())
-		_, _, err := m.Hash()
+		_, _, err := m.Store.Hash()
 		w.Expect(err).To(MatchError(errs.ErrStopped))
-		_, err = m.Propose(t.Context(), &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("a")}})
+		_, err = m.Proposer.Propose(t.Context(), &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("a")}})
 		w.Expect(err).To(MatchError(errs.ErrStopped))
 		for path, code := range map[string]int{"/version": 200, "/members": 200, "/members/hashkv": 503} {
 			response := httptest.NewRecorder()
@@ -355,7 +355,7 @@ func TestPeerEndpoints(t *testing.T) {
 		h := m.hash(t)
 		w.Expect(ask("GET", "/members/hashkv", "{}").Body.String()).To(MatchJSON(hashJSON(h)))
 		w.Expect(ask("GET", "/members/hashkv", `{"revision":2}`).Body.String()).To(MatchJSON(hashJSON(h)))
-		w.Expect(ask("GET", "/members/hashkv", "{}").Header().Get("X-Etcd-Cluster-ID")).To(Equal(membership.FormatID(m.clusterID)))
+		w.Expect(ask("GET", "/members/hashkv", "{}").Header().Get("X-Etcd-Cluster-ID")).To(Equal(membership.FormatID(m.ClusterID)))
 		w.Expect(ask("GET", "/members/hashkv", `{"revision":99}`).Code).To(Equal(400))
 		w.Expect(ask("GET", "/members/hashkv", `x`).Code).To(Equal(400))
 		w.Expect(ask("GET", "/members/hashkv", `{}`, "X-Etcd-Cluster-ID", "1").Code).To(Equal(412))

@@ -26,12 +26,12 @@ func withAbsentMember(t *testing.T, valueBytes int) *trio {
 	c.members[2].put(t, "small", "v")
 	for _, m := range c.members[:2] {
 		NewWithT(t).Eventually(func() bool {
-			commit, _ := m.fence.Committed(c.members[2].id)
+			commit, _ := m.Fence.Committed(c.members[2].ID)
 			return commit > 0
 		}, soon).Should(BeTrue(), "the peers know a position of the member")
 	}
 	c.stop(2)
-	missed := c.members[c.awaitLeader(t)].node.Commit() + 1
+	missed := c.members[c.awaitLeader(t)].Node.Commit() + 1
 	for i := range 30 {
 		c.members[0].put(t, fmt.Sprint("k", i), strings.Repeat("v", valueBytes))
 	}
@@ -53,7 +53,7 @@ func (c *trio) snapshotsToCatchUp(t *testing.T) uint64 {
 func (c *trio) snapshotsUntilCaughtUp(t *testing.T) (sent uint64) {
 	for _, m := range c.members[:2] {
 		NewWithT(t).Eventually(func() bool { return c.members[2].hash(t) == m.hash(t) }, soon).Should(BeTrue())
-		m.meter.Peers.Each(func(_ uint64, l *peer.Link) {
+		m.Meter.Peers.Each(func(_ uint64, l *peer.Link) {
 			sent += uint64(l.SnapshotsSent.UnderWay.Load()) + l.SnapshotsSent.Done.Load()
 		})
 	}
@@ -61,7 +61,7 @@ func (c *trio) snapshotsUntilCaughtUp(t *testing.T) (sent uint64) {
 }
 
 func (m *Member) purgeWAL() (extraBytes int64) {
-	m.dir.PurgeWAL(m.neededWAL())
+	m.dir.PurgeWAL(m.retention.neededWAL())
 	return m.dir.ExtraWALBytes()
 }
 
@@ -90,12 +90,12 @@ func TestAbsentMemberGetsASnapshot(t *testing.T) {
 	}{
 		"it is cheaper": {60_000, func(*testing.T, *Member) {}},
 		"the disk is short": {10_000, func(_ *testing.T, m *Member) {
-			needed := m.neededWAL()
+			needed := m.retention.neededWAL()
 			needed.FreeBytes = math.MaxInt64
 			m.dir.PurgeWAL(needed)
 		}},
 		"the WAL is damaged": {10_000, func(t *testing.T, m *Member) {
-			paths, _ := filepath.Glob(filepath.Join(m.cfg.WALPath(), "0000000000000002-*.wal"))
+			paths, _ := filepath.Glob(filepath.Join(m.Config.WALPath(), "0000000000000002-*.wal"))
 			noError(t, os.WriteFile(paths[0], make([]byte, 2*smallSegments), 0o600))
 		}},
 	} {
@@ -132,7 +132,7 @@ func TestWALIsNotKeptForAMemberThatIsBehindAllOfIt(t *testing.T) {
 		w := NewWithT(t)
 		c := withAbsentMember(t, 10_000)
 		m := c.members[c.awaitLeader(t)]
-		needed := m.neededWAL()
+		needed := m.retention.neededWAL()
 		needed.MaxBytes = m.purgeWAL() / 2
 		m.dir.PurgeWAL(needed)
 		w.Expect(m.dir.ExtraWALBytes()).To(BeNumerically(">", 0))

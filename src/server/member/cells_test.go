@@ -71,19 +71,19 @@ var behaviors = []struct {
 	}},
 	{"elects its peer", health.Vote, func(_ *testing.T, o *observed, enter func()) bool {
 		enter()
-		o.m.node.TransferLeader(o.peer.id)
+		o.m.Node.TransferLeader(o.peer.ID)
 		time.Sleep(reaction)
 		return o.peer.leads()
 	}},
 	{"keeps the leadership", health.Lead, func(_ *testing.T, o *observed, enter func()) bool {
-		term := o.peer.node.Term()
+		term := o.peer.Node.Term()
 		enter()
 		time.Sleep(reaction)
-		return o.peer.node.Term() == term
+		return o.peer.Node.Term() == term
 	}},
 	{"sends a snapshot", health.SendToPeer, func(_ *testing.T, o *observed, enter func()) bool {
 		enter()
-		o.m.catchup.SendSnapshot(&raftpb.Message{Type: raftpb.MsgSnap.Enum(), From: &o.m.id, To: &o.peer.id, Term: new(o.m.node.Term())})
+		o.m.catchup.SendSnapshot(&raftpb.Message{Type: raftpb.MsgSnap.Enum(), From: &o.m.ID, To: &o.peer.ID, Term: new(o.m.Node.Term())})
 		time.Sleep(reaction)
 		return o.snapshots.Swap(0) > 0
 	}},
@@ -105,8 +105,8 @@ func CheckEveryCell(t *testing.T, newServer func(*Member) *grpc.Server) {
 			c := newTrio(t, nil)
 			c.start(t, 0, 1)
 			o := &observed{m: c.members[0], peer: c.members[1], conn: connectTo(t, newServer(c.members[0]))}
-			defer o.m.health.Pin(health.Stopped, errs.ErrStopped, 0) // ends the health service
-			noError(t, o.m.CompareFirst(soonCtx(t)))
+			defer o.m.Health.Pin(health.Stopped, errs.ErrStopped, 0) // ends the health service
+			noError(t, o.m.Arbiter.CompareFirst(soonCtx(t)))
 			c.putProxyBefore(1, http.StatusBadGateway, func(r *http.Request) bool { return r.URL.Path == "/raft/snapshot" && o.snapshots.Add(1) > 0 })
 			for condition := range health.Conditions {
 				// Unless the experiment is about elections, the member stays the leader. Its peer could not serve alone.
@@ -115,11 +115,11 @@ func CheckEveryCell(t *testing.T, newServer func(*Member) *grpc.Server) {
 					keep = health.Lead
 				}
 				for _, flip := range []health.Action{0, b.action} {
-					o.m.health.Pin(condition, nil, 0)
+					o.m.Health.Pin(condition, nil, 0)
 					time.Sleep(reaction)
 					c.makeLeader(t, 0)
 					o.m.put(t, "k", "v")
-					got := b.shows(t, o, func() { o.m.health.Pin(condition, errors.New("evidence"), flip|keep) })
+					got := b.shows(t, o, func() { o.m.Health.Pin(condition, errors.New("evidence"), flip|keep) })
 					NewWithT(t).Expect(got).To(Equal(condition.Allows(b.action) == (flip == 0)), "%s; inverted: %v", condition, flip != 0)
 				}
 			}

@@ -12,5 +12,8 @@ import (
 // This test is external because rpc imports member.
 func TestEveryCellOfTheTableChangesBehavior(t *testing.T) {
 	t.Parallel()
-	member.CheckEveryCell(t, func(m *member.Member) *grpc.Server { return rpc.NewServer(m, rpc.Options{MaxConcurrentStreams: 100}) })
+	member.CheckEveryCell(t, func(m *member.Member) *grpc.Server {
+		server, _ := rpc.NewServer(m, rpc.Options{MaxConcurrentStreams: 100})
+		return server
+	})
 }

@@ -18,24 +18,24 @@ import (
 func (m *Member) whileChanging(t *testing.T, change *pb.InternalRaftRequest, who auth.Identity, r *pb.InternalRaftRequest) (apply.Result, error) {
 	t.Helper()
 	w := NewWithT(t)
-	root := m.access.Root()
+	root := m.Access.Root()
 	outcomes := make(chan apply.Result, 1)
 	changed := make(chan error, 1)
-	m.store.LockApply()
-	commit := m.node.Commit()
+	m.Store.LockApply()
+	commit := m.Node.Commit()
 	ctx := context.WithoutCancel(t.Context())
 	go func() {
-		_, err := m.proposer.ProposeIn(ctx, proposal.AnyTerm, root, change)
+		_, err := m.Proposer.ProposeIn(ctx, proposal.AnyTerm, root, change)
 		changed <- err
 	}()
-	w.Eventually(m.node.Commit, soon, "1ms").Should(Equal(commit + 1))
+	w.Eventually(m.Node.Commit, soon, "1ms").Should(Equal(commit + 1))
 	go func() {
 		result, err := m.ProposeFor(ctx, who, r)
 		result.Err = err
 		outcomes <- result
 	}()
-	w.Eventually(m.node.Commit, soon, "1ms").Should(Equal(commit + 2))
-	m.store.UnlockApply()
+	w.Eventually(m.Node.Commit, soon, "1ms").Should(Equal(commit + 2))
+	m.Store.UnlockApply()
 	w.Expect(<-changed).To(Succeed())
 	result := <-outcomes
 	return result, result.Err
@@ -49,13 +49,13 @@ func startWithCertificateUser(t *testing.T) (m *Member, identify func() auth.Ide
 	m.awaitVersion(t, "3.7.0") // the last entry that the member proposes on its own
 	m.enableAuth(t)
 	for id := range int64(2) {
-		_, err := m.LeaseGrant(t.Context(), m.access.Root(), &pb.LeaseGrantRequest{ID: id + 1, TTL: 6000})
+		_, err := m.LeaseGrant(t.Context(), m.Access.Root(), &pb.LeaseGrantRequest{ID: id + 1, TTL: 6000})
 		w.Expect(err).NotTo(HaveOccurred())
 	}
-	w.Expect(m.putAs(t.Context(), m.access.Root(), &pb.PutRequest{Key: []byte("a/old")})).To(Succeed())
-	w.Expect(m.putAs(t.Context(), m.access.Root(), &pb.PutRequest{Key: []byte("a/leased"), Lease: 1})).To(Succeed())
+	w.Expect(m.putAs(t.Context(), m.Access.Root(), &pb.PutRequest{Key: []byte("a/old")})).To(Succeed())
+	w.Expect(m.putAs(t.Context(), m.Access.Root(), &pb.PutRequest{Key: []byte("a/leased"), Lease: 1})).To(Succeed())
 	return m, func() auth.Identity {
-		who, err := m.Identify(t.Context(), Credentials{CommonName: "u"})
+		who, err := m.Access.Identify(t.Context(), auth.Credentials{CommonName: "u"})
 		w.Expect(err).NotTo(HaveOccurred())
 		return who
 	}
@@ -87,10 +87,10 @@ func TestCertificateUserIsReauthorizedAfterAnAuthChange(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := NewWithT(t)
-			before, _ := m.Revision()
+			before, _ := m.Store.Revision()
 			_, err := m.whileChanging(t, addUser("beside "+c.name), identify(), c.request)
 			w.Expect(err).NotTo(HaveOccurred())
-			w.Expect(m.Revision()).To(Equal(before + c.revisions))
+			w.Expect(m.Store.Revision()).To(Equal(before + c.revisions))
 		})
 	}
 }
@@ -114,7 +114,7 @@ func TestAuthChangesApplyToRequestsInFlight(t *testing.T) {
 	w.Expect(err).To(MatchError(auth.ErrPermissionDenied))
 
 	grant := &pb.InternalRaftRequest{AuthUserGrantRole: &pb.AuthUserGrantRoleRequest{User: "u", Role: "r"}}
-	_, err = m.proposer.ProposeIn(t.Context(), proposal.AnyTerm, m.access.Root(), grant)
+	_, err = m.Proposer.ProposeIn(t.Context(), proposal.AnyTerm, m.Access.Root(), grant)
 	w.Expect(err).NotTo(HaveOccurred())
 	remove := &pb.InternalRaftRequest{AuthUserDelete: &pb.AuthUserDeleteRequest{Name: "u"}}
 	_, err = m.whileChanging(t, remove, identify(), put())

@@ -12,7 +12,7 @@ import (
 )
 
 func (m *Member) storedLeases() []lease.Lease {
-	list, _, _ := m.Leases()
+	list, _, _ := m.Leases.List()
 	return list
 }
 
@@ -32,7 +32,7 @@ func TestStoredCheckpointsAreClearedAndDoNotShortenALease(t *testing.T) {
 		w, cfg := NewWithT(t), singleConfig(t)
 		m := startReady(t, cfg)
 		m.grant(t, 1, 1000, "key")
-		_, err := m.Propose(t.Context(), &pb.InternalRaftRequest{LeaseCheckpoint: &pb.LeaseCheckpointRequest{
+		_, err := m.Proposer.Propose(t.Context(), &pb.InternalRaftRequest{LeaseCheckpoint: &pb.LeaseCheckpointRequest{
 			Checkpoints: []*pb.LeaseCheckpoint{{ID: 1, Remaining_TTL: 5}},
 		}})
 		noError(t, err)

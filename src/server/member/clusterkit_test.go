@@ -149,11 +149,11 @@ func (c *trio) leader() int {
 		if c.ports[i].handler.Load() == nil {
 			continue
 		}
-		leader := m.node.Leader()
+		leader := m.Node.Leader()
 		if leader == 0 || known != 0 && leader != known {
 			return -1
 		}
-		if known = leader; leader == m.id {
+		if known = leader; leader == m.ID {
 			leads = i
 		}
 	}

@@ -32,14 +32,14 @@ func TestWhatEachConditionAllows(t *testing.T) {
 		}
 		w := NewWithT(t)
 		m := startReady(t, singleConfig(t))
-		w.Expect(m.CompareFirst(soonCtx(t))).To(Succeed())
+		w.Expect(m.Arbiter.CompareFirst(soonCtx(t))).To(Succeed())
 		w.Eventually(m.allowed, soon).WithArguments(t).Should(Equal("ready accept read write repair backup"))
 		for c := range health.Conditions {
 			w.Eventually(func() string { // the condition's detector may end it at any time
-				m.health.Set(c, errors.New("evidence"))
+				m.Health.Set(c, errors.New("evidence"))
 				return m.allowed(t)
 			}, soon).Should(Equal(golden[c]), c.String())
-			m.health.Set(c, nil)
+			m.Health.Set(c, nil)
 		}
 	})
 }
@@ -62,7 +62,7 @@ func (m *Member) allowed(t *testing.T) string {
 	try("read", m.Read(func(*apply.State) error { return nil }))
 	try("write", m.do(t, putOf("k", 1)))
 	try("repair", m.donor.Unfit())
-	if db, err := m.OpenDatabase(); err == nil {
+	if db, err := m.Snapshots.OpenDatabase(); err == nil {
 		try("backup", db.Close())
 	}
 	return strings.Join(words, " ")
@@ -91,13 +91,13 @@ func TestMemberThatCannotCallItsPeersServes(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		c := newTrio(t, nil)
 		c.launch(t, 0)
-		id := membership.FormatID(c.members[0].id)
+		id := membership.FormatID(c.members[0].ID)
 		for i := 1; i < 3; i++ {
 			c.behindProxy(t, i, http.StatusBadGateway, func(r *http.Request) bool {
 				return r.Header.Get("X-Server-From") == id || r.URL.Path == "/members/hashkv"
 			})
 		}
-		NewWithT(t).Eventually(c.members[0].Compared(), soon).Should(BeClosed())
+		NewWithT(t).Eventually(c.members[0].Health.Compared(), soon).Should(BeClosed())
 		c.members[0].put(t, "a", "1")
 		expectServes(t, c.members[0], "a", "1")
 	})
@@ -112,7 +112,7 @@ func TestProxyThatPassesOnlyTheRoutesOfEtcd(t *testing.T) {
 				c.behindProxy(t, i, status, func(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/quoin/") })
 			}
 			for _, m := range c.members {
-				noError(t, m.CompareFirst(soonCtx(t)))
+				noError(t, m.Arbiter.CompareFirst(soonCtx(t)))
 				m.put(t, "a", "1")
 			}
 		})

@@ -18,7 +18,7 @@ import (
 func (c *trio) diverge(t *testing.T, victim int) {
 	t.Helper()
 	for _, m := range c.members {
-		noError(t, m.CompareFirst(soonCtx(t)))
+		noError(t, m.Arbiter.CompareFirst(soonCtx(t)))
 		noError(t, m.ReadIndex(t.Context()))
 	}
 	for i, m := range c.members {
@@ -26,9 +26,9 @@ func (c *trio) diverge(t *testing.T, victim int) {
 		if i == victim {
 			put.Value = []byte("value-is-wrong")
 		}
-		m.store.LockApply()
-		err := m.View(func(s *apply.State) error { return s.Apply(&pb.InternalRaftRequest{Put: put}, 0, false).Err })
-		m.store.UnlockApply()
+		m.Store.LockApply()
+		err := m.Store.View(func(s *apply.State) error { return s.Apply(&pb.InternalRaftRequest{Put: put}, 0, false).Err })
+		m.Store.UnlockApply()
 		noError(t, err)
 	}
 	c.members[0].put(t, "later", "commits it")
@@ -52,21 +52,21 @@ func TestDamageAtRestIsFoundBeforeServing(t *testing.T) {
 		for i := range 20 {
 			c.members[0].put(t, fmt.Sprint("k", i), fmt.Sprint("value-", i, "-is-right"))
 		}
-		w.Expect(c.members[1].CompareFirst(soonCtx(t))).To(Succeed(), "a new member")
+		w.Expect(c.members[1].Arbiter.CompareFirst(soonCtx(t))).To(Succeed(), "a new member")
 		c.stop(1)
 		c.start(t, 1)
-		w.Expect(c.members[1].CompareFirst(soonCtx(t))).To(Succeed(), "its data matches")
+		w.Expect(c.members[1].Arbiter.CompareFirst(soonCtx(t))).To(Succeed(), "its data matches")
 		c.diverge(t, 1)
 		c.stop(1)
 		c.start(t, 1)
-		w.Expect(c.members[1].CompareFirst(soonCtx(t))).To(MatchError(errs.ErrDiffers))
+		w.Expect(c.members[1].Arbiter.CompareFirst(soonCtx(t))).To(MatchError(errs.ErrDiffers))
 		c.stop(2)
 		c.start(t, 2)
-		w.Expect(c.members[2].CompareFirst(soonCtx(t))).To(Succeed(), "another one is damaged, not this")
+		w.Expect(c.members[2].Arbiter.CompareFirst(soonCtx(t))).To(Succeed(), "another one is damaged, not this")
 		c.stop(1)
 		w.Expect(c.cfgs[1].Features.Set("InitialCorruptCheck=false")).To(Succeed())
 		c.start(t, 1)
-		w.Expect(c.members[1].CompareFirst(soonCtx(t))).To(Succeed(), "the check is disabled")
+		w.Expect(c.members[1].Arbiter.CompareFirst(soonCtx(t))).To(Succeed(), "the check is disabled")
 	})
 }
 
@@ -87,8 +87,8 @@ func TestTieAtStartupMarksNoMemberCorrupt(t *testing.T) {
 			w.Expect(m.Trusted()).To(Succeed())
 		}
 		c.start(t, 2)
-		w.Expect(c.members[0].CompareFirst(soonCtx(t))).To(MatchError(errs.ErrDiffers))
-		w.Expect(c.members[1].CompareFirst(soonCtx(t))).To(Succeed())
+		w.Expect(c.members[0].Arbiter.CompareFirst(soonCtx(t))).To(MatchError(errs.ErrDiffers))
+		w.Expect(c.members[1].Arbiter.CompareFirst(soonCtx(t))).To(Succeed())
 		expectServes(t, c.members[1], "k", "value-is-right")
 	})
 }
@@ -113,11 +113,11 @@ func TestDisputeLastsWhileThePeerIsDown(t *testing.T) {
 		c.stop(2)
 		c.startTie(t)
 		c.stop(1)
-		w.Consistently(c.members[0].newRepairServer().Unfit, c.cfgs[0].RequestTimeout()).Should(MatchError(errs.ErrUnconfirmed))
-		w.Expect(c.members[0].OpenDatabase()).Error().To(MatchError(errs.ErrUnconfirmed))
+		w.Consistently(c.members[0].donor.Unfit, c.cfgs[0].RequestTimeout()).Should(MatchError(errs.ErrUnconfirmed))
+		w.Expect(c.members[0].Snapshots.OpenDatabase()).Error().To(MatchError(errs.ErrUnconfirmed))
 		c.startSmall(t, 1, 2)
-		w.Expect(c.members[1].CompareFirst(soonCtx(t))).To(Succeed())
-		w.Expect(c.members[1].newRepairServer().Unfit()).To(Succeed())
+		w.Expect(c.members[1].Arbiter.CompareFirst(soonCtx(t))).To(Succeed())
+		w.Expect(c.members[1].donor.Unfit()).To(Succeed())
 	})
 }
 
@@ -136,7 +136,7 @@ func TestDisputeOutlastsARestartUntilItIsDecided(t *testing.T) {
 		}
 		w.Expect(restartAlone()).To(MatchError(errs.ErrUnconfirmed))
 		c.startSmall(t, 2)
-		w.Expect(c.members[1].CompareFirst(soonCtx(t))).To(Succeed())
+		w.Expect(c.members[1].Arbiter.CompareFirst(soonCtx(t))).To(Succeed())
 		c.stop(2)
 		w.Expect(restartAlone()).To(Succeed())
 	})
@@ -150,10 +150,10 @@ func TestStartAfterACompactionOfTheLatestRevisionIsConfirmed(t *testing.T) {
 		c.members[1].put(t, "k", "1")
 		c.members[1].put(t, "k", "2")
 		c.members[1].compact(t, 3)
-		NewWithT(t).Eventually(c.members[1].store.CompactionHashes, soon).ShouldNot(BeEmpty())
+		NewWithT(t).Eventually(c.members[1].Store.CompactionHashes, soon).ShouldNot(BeEmpty())
 		c.stop(1)
 		c.start(t, 1)
-		NewWithT(t).Expect(c.members[1].CompareFirst(soonCtx(t))).To(Succeed())
+		NewWithT(t).Expect(c.members[1].Arbiter.CompareFirst(soonCtx(t))).To(Succeed())
 	})
 }
 
@@ -171,7 +171,7 @@ func TestDamageIsFoundByACompaction(t *testing.T) {
 		c.diverge(t, victim)
 		m.compact(t, 23)
 		w.Eventually(m.Trusted, soon).Should(MatchError(errs.ErrDiffers))
-		alarm := fmt.Sprintf("%x CORRUPT", m.id)
+		alarm := fmt.Sprintf("%x CORRUPT", m.ID)
 		for _, other := range c.members {
 			w.Eventually(func() []string { return other.alarmNames(t) }, soon).Should(Equal([]string{alarm}))
 		}
@@ -201,7 +201,7 @@ func TestDamageDoesNotSpreadToAMajority(t *testing.T) {
 		c.start(t, 1, 2)
 		c.stop(2)
 		healthy := c.members[1]
-		w.Eventually(func() int { healthy.node.TransferLeader(victim.id); return c.leader() }, soon).Should(BeZero())
+		w.Eventually(func() int { healthy.Node.TransferLeader(victim.ID); return c.leader() }, soon).Should(BeZero())
 		for i := range 100 {
 			victim.put(t, fmt.Sprint("k", i), fmt.Sprint("value-", i, "-is-right"))
 		}
@@ -214,7 +214,7 @@ func TestDamageDoesNotSpreadToAMajority(t *testing.T) {
 		c.attach(2, receiver)
 		w.Eventually(fatal, soon).Should(Receive(MatchError(ContainSubstring("is damaged"))))
 		c.stop(0)
-		w.Expect(receiver.CompareFirst(soonCtx(t))).To(Succeed())
+		w.Expect(receiver.Arbiter.CompareFirst(soonCtx(t))).To(Succeed())
 		w.Expect(receiver.get(t, "k7")).To(Equal("value-7-is-right"))
 		w.Expect(receiver.hash(t)).To(Equal(healthy.hash(t)))
 		w.Expect(healthy.alarmNames(t)).To(BeEmpty())
@@ -228,8 +228,8 @@ func TestSnapshotRestoresTrust(t *testing.T) {
 		c := newTrio(t, func(cfg *config.Config) { cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 20, 5 })
 		c.start(t, 0, 1, 2)
 		m := c.members[(c.awaitLeader(t)+1)%3]
-		noError(t, m.CompareFirst(soonCtx(t)))
-		m.suspect()
+		noError(t, m.Arbiter.CompareFirst(soonCtx(t)))
+		m.Arbiter.Differs()
 		c.isolate(c.indexOf(m))
 		other := c.members[(c.indexOf(m)+1)%3]
 		for i := range 200 {
@@ -238,7 +238,7 @@ func TestSnapshotRestoresTrust(t *testing.T) {
 		c.heal()
 		w.Eventually(m.Trusted, soon).Should(Succeed())
 		w.Expect(m.reasons()).To(BeEmpty())
-		w.Eventually(m.fence.State, soon).Should(HaveField("InDoubt", false))
+		w.Eventually(m.Fence.State, soon).Should(HaveField("InDoubt", false))
 	})
 }
 
@@ -246,7 +246,7 @@ func TestCorruptionFailsReadsInProgress(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		m := startReady(t, singleConfig(t))
-		ctx, cancel := m.WhileTrusted(t.Context())
+		ctx, cancel := m.Health.WhileServing(t.Context())
 		defer cancel()
 		w.Expect(m.Read(func(*apply.State) error { return nil })).To(Succeed())
 		begun := make(chan struct{})
@@ -260,17 +260,17 @@ func TestCorruptionFailsReadsInProgress(t *testing.T) {
 			})
 		}()
 		<-begun
-		noError(t, m.CompareFirst(soonCtx(t))) // a later confirmation would end the condition
-		m.health.SetDiffers(errs.ErrDiffers)
-		m.health.SetDiffers(errs.ErrDiffers)
+		noError(t, m.Arbiter.CompareFirst(soonCtx(t))) // a later confirmation would end the condition
+		m.Health.SetDiffers(errs.ErrDiffers)
+		m.Health.SetDiffers(errs.ErrDiffers)
 		close(resume)
 		w.Expect(<-response).To(MatchError(errs.ErrDiffers), "it began before")
 		w.Eventually(ctx.Done(), soon).Should(BeClosed())
 		w.Expect(context.Cause(ctx)).To(MatchError(errs.ErrDiffers))
 		w.Expect(m.do(t, putOf("k", 1))).To(MatchError(errs.ErrDiffers))
-		m.health.SetDiffers(nil)
+		m.Health.SetDiffers(nil)
 		w.Expect(m.do(t, putOf("k", 1))).To(Succeed())
-		ctx, cancel = m.WhileTrusted(t.Context())
+		ctx, cancel = m.Health.WhileServing(t.Context())
 		defer cancel()
 		w.Consistently(ctx.Done(), never).ShouldNot(BeClosed())
 	})
@@ -285,14 +285,14 @@ func TestPeerHash(t *testing.T) {
 		c.members[0].put(t, "a", "1")
 		w.Expect(c.members[1].ReadIndex(t.Context())).To(Succeed())
 		want := c.members[0].hash(t)
-		w.Expect(c.members[0].peerHash(false)(t.Context(), c.members[1].id, want.HashRevision)).To(Equal(want))
-		w.Expect(c.members[0].peerHash(true)(t.Context(), c.members[1].id, want.HashRevision)).To(Equal(want))
-		_, err := c.members[0].peerHash(true)(t.Context(), c.members[1].id, 1000)
+		w.Expect(c.members[0].Arbiter.Peers.HashKV(t.Context(), c.members[1].ID, want.HashRevision)).To(Equal(want))
+		w.Expect(c.members[0].Arbiter.Peers.RunningHashKV(t.Context(), c.members[1].ID, want.HashRevision)).To(Equal(want))
+		_, err := c.members[0].Arbiter.Peers.RunningHashKV(t.Context(), c.members[1].ID, 1000)
 		w.Expect(err).To(MatchError(ContainSubstring("future revision")))
-		_, err = c.members[0].peerHash(true)(t.Context(), 12345, 1)
+		_, err = c.members[0].Arbiter.Peers.RunningHashKV(t.Context(), 12345, 1)
 		w.Expect(err).To(MatchError(ContainSubstring("no peer URL")))
 		c.stop(1)
-		_, err = c.members[0].peerHash(true)(t.Context(), c.members[1].id, 1)
+		_, err = c.members[0].Arbiter.Peers.RunningHashKV(t.Context(), c.members[1].ID, 1)
 		w.Expect(err).To(MatchError(ContainSubstring("not running")))
 	})
 }

@@ -6,7 +6,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/api/rpctypes"
-	"quoin.dev/pkg/damage"
+	"quoin.dev/server/internal/safety/repair"
 )
 
 func TestOutvotedDataIsNotReportedAsDamage(t *testing.T) {
@@ -17,19 +17,18 @@ func TestOutvotedDataIsNotReportedAsDamage(t *testing.T) {
 		w.Eventually(c.members[0].ServesKeys, soon).Should(saysOutvoted)
 		c.stopAll()
 		c.launch(t, 1)
-		repair := c.startRepairing(t, 0)
-		w.Eventually(repair.waitingFor, soon).ShouldNot(BeEmpty())
-		w.Expect(Repairing(repair.Status().Current)).To(And(saysOutvoted, MatchError(HavePrefix(rpctypes.WaitingText))))
+		start := c.startRepairing(t, 0)
+		w.Eventually(start.waitingFor, soon).ShouldNot(BeEmpty())
+		w.Expect(repair.Describe(start.Status().Current)).To(And(saysOutvoted, MatchError(HavePrefix(rpctypes.WaitingText))))
 
 		c.launch(t, 2)
-		noError(t, repair.wait(t))
+		noError(t, start.wait(t))
 		m := c.members[0]
-		w.Expect(whyForgot(m.dir.Forgot())).To(saysOutvoted)
-		w.Expect(whyForgot(damage.Errorf(damage.WAL, "a flipped bit").Finding())).NotTo(saysOutvoted)
-		noError(t, m.CompareFirst(soonCtx(t)))
+		w.Expect(repair.WhyForgot(m.dir.Forgot())).To(saysOutvoted)
+		noError(t, m.Arbiter.CompareFirst(soonCtx(t)))
 		w.Expect(m.StatusDetails(true)).To(ContainSubstring(`"outvoted"`))
 		w.Expect(m.StatusDetails(false)).NotTo(ContainSubstring("outvoted"))
-		w.Expect(m.Acknowledge()).To(HaveLen(1))
+		w.Expect(m.Repairs.Acknowledge()).To(HaveLen(1))
 		w.Expect(m.StatusDetails(true)).NotTo(ContainSubstring(`"outvoted"`))
 	})
 }

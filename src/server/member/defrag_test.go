@@ -36,9 +36,9 @@ func fragment(t *testing.T, m *Member) mvcc.HashKV {
 	}
 	wg.Wait()
 	w.Expect(m.backend().Flush()).To(Succeed(), "what is compacted before it is written would never be in the file")
-	now, err := m.Revision()
+	now, err := m.Store.Revision()
 	w.Expect(err).NotTo(HaveOccurred())
-	result, err := m.Propose(t.Context(), &pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: now, Physical: true}})
+	result, err := m.Proposer.Propose(t.Context(), &pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: now, Physical: true}})
 	w.Expect(err).NotTo(HaveOccurred())
 	w.Eventually(result.Physical, soon).Should(BeClosed())
 	m.put(t, "key0", "last") // the hash at the compacted revision predates the compaction
@@ -57,7 +57,7 @@ func TestDefragmentWhileServing(t *testing.T) {
 		m.put(t, "key1", "new")
 		m.Stop()
 		w.Expect(m.Defragment(t.Context())).To(MatchError(errs.ErrStopped))
-		m = startReady(t, m.cfg)
+		m = startReady(t, m.Config)
 		w.Expect(m.get(t, "key1")).To(Equal("new"))
 	})
 }
@@ -95,10 +95,10 @@ func TestInstallDuringDefragmentation(t *testing.T) {
 			}
 			return nil
 		},
-		func() error { _, err := m.HashKV(0); return err },
-		func() error { _, _, err := m.Hash(); return err },
+		func() error { _, err := m.Store.HashKV(0); return err },
+		func() error { _, _, err := m.Store.Hash(); return err },
 		func() error {
-			db, err := m.OpenDatabase()
+			db, err := m.Snapshots.OpenDatabase()
 			if err != nil {
 				return err
 			}
@@ -125,7 +125,7 @@ func TestInstallDuringDefragmentation(t *testing.T) {
 		w.Expect(m.install(t, snapshot)).To(Succeed())
 		w.Expect(m.hash(t).Hash).To(Equal(want.Hash))
 		w.Eventually(func() []string {
-			names, err := filepath.Glob(filepath.Join(m.cfg.SnapDir(), "db.tmp.*"))
+			names, err := filepath.Glob(filepath.Join(m.Config.SnapDir(), "db.tmp.*"))
 			w.Expect(err).NotTo(HaveOccurred())
 			return names
 		}, soon).Should(Or(BeEmpty(), HaveLen(1)), "at most that of the defragmentation under way")
@@ -133,10 +133,10 @@ func TestInstallDuringDefragmentation(t *testing.T) {
 	close(stop)
 	others.Wait()
 	m.Stop()
-	names, err := filepath.Glob(filepath.Join(m.cfg.SnapDir(), "db.tmp.*"))
+	names, err := filepath.Glob(filepath.Join(m.Config.SnapDir(), "db.tmp.*"))
 	w.Expect(err).NotTo(HaveOccurred())
 	w.Expect(names).To(BeEmpty())
-	m = startReady(t, m.cfg)
+	m = startReady(t, m.Config)
 	w.Expect(m.hash(t).Hash).To(Equal(want.Hash))
 }
 
@@ -145,7 +145,7 @@ func TestHashDoesNotBlockAnInstall(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		m := startIdle(t, singleConfig(t))
-		w.Expect(m.View(func(s *apply.State) error {
+		w.Expect(m.Store.View(func(s *apply.State) error {
 			s.KV.Close()
 			_, err := s.KV.HashKV(0)
 			w.Expect(err).To(MatchError(mvcc.ErrClosed))
@@ -153,7 +153,7 @@ func TestHashDoesNotBlockAnInstall(t *testing.T) {
 		})).To(Succeed())
 		hashed := make(chan error, 1)
 		go func() {
-			_, err := m.HashKV(0)
+			_, err := m.Store.HashKV(0)
 			hashed <- err
 		}()
 		w.Eventually(hashed, soon).Should(Receive(MatchError(errs.ErrStopped)), "nothing has replaced the state that was closed")

@@ -49,9 +49,9 @@ func TestBootstrapFromSRVRecords(t *testing.T) {
 		}
 		for _, m := range c.members {
 			w.Eventually(m.Ready(), soon).Should(BeClosed())
-			w.Expect(m.ClusterID()).To(Equal(c.members[0].ClusterID()))
-			w.Expect(m.Members()).To(HaveLen(3))
-			m.put(t, "from", m.cfg.Name)
+			w.Expect(m.ClusterID).To(Equal(c.members[0].ClusterID))
+			w.Expect(m.Topology.Members()).To(HaveLen(3))
+			m.put(t, "from", m.Config.Name)
 		}
 		// A member that has data does not need DNS.
 		c.stop(0)
@@ -59,7 +59,7 @@ func TestBootstrapFromSRVRecords(t *testing.T) {
 		c.start(t, 0)
 
 		// A new cluster can replace the members one at a time.
-		before := c.members[0].ClusterID()
+		before := c.members[0].ClusterID
 		for i, cfg := range c.cfgs[:2] {
 			c.stop(i)
 			cfg.DataDir, cfg.Cluster.InitialClusterToken, cfg.Discovery.SRV = t.TempDir(), "another", "quoin.test"
@@ -67,7 +67,7 @@ func TestBootstrapFromSRVRecords(t *testing.T) {
 		}
 		for _, m := range c.members[:2] {
 			w.Eventually(m.Ready(), soon).Should(BeClosed())
-			w.Expect(m.ClusterID()).NotTo(Equal(before))
+			w.Expect(m.ClusterID).NotTo(Equal(before))
 		}
 
 		foreign := singleConfig(t)

@@ -55,7 +55,7 @@ func deleteOf(key string) *pb.InternalRaftRequest {
 func (c *trio) makeLeader(t *testing.T, i int) {
 	t.Helper()
 	m := c.members[i]
-	NewWithT(t).Eventually(func() int { m.node.TransferLeader(m.id); return c.leader() }, soon).Should(Equal(i))
+	NewWithT(t).Eventually(func() int { m.Node.TransferLeader(m.ID); return c.leader() }, soon).Should(Equal(i))
 }
 
 func TestMemberThatNeedsASnapshotSettlesADispute(t *testing.T) {
@@ -67,7 +67,7 @@ func TestMemberThatNeedsASnapshotSettlesADispute(t *testing.T) {
 				c.startTie(t)
 				c.makeLeader(t, leader)
 				c.startSmall(t, 2)
-				NewWithT(t).Expect(c.members[0].CompareFirst(soonCtx(t))).To(MatchError(errs.ErrDiffers))
+				NewWithT(t).Expect(c.members[0].Arbiter.CompareFirst(soonCtx(t))).To(MatchError(errs.ErrDiffers))
 				c.stop(0)
 				for _, m := range c.members[1:] {
 					expectServes(t, m, "k", "value-is-right")
@@ -98,7 +98,7 @@ func TestDisputeWithoutEvidenceNeedsTheOperator(t *testing.T) {
 		w.Consistently(c.members[2].Ready(), soon, never).ShouldNot(BeClosed())
 		for _, m := range c.members[:2] {
 			w.Expect(m.NotFounded()).To(MatchError(errs.ErrUnconfirmed))
-			w.Expect(m.NotFounded()).To(MatchError(ContainSubstring("`quoinutl recover --data-dir " + m.cfg.DataDir + "`")))
+			w.Expect(m.NotFounded()).To(MatchError(ContainSubstring("`quoinutl recover --data-dir " + m.Config.DataDir + "`")))
 		}
 		c.stopAll()
 		c.cfgs[1].Storage.ForceNewCluster = true
@@ -128,7 +128,7 @@ func TestDisputeIsSettledWhenAllStartTogether(t *testing.T) {
 			c.stopAll()
 			c.network.Delay(roundTrip / 2)
 			c.startSmall(t, 0, 1, 2)
-			NewWithT(t).Expect(c.members[0].CompareFirst(soonCtx(t))).To(MatchError(errs.ErrDiffers))
+			NewWithT(t).Expect(c.members[0].Arbiter.CompareFirst(soonCtx(t))).To(MatchError(errs.ErrDiffers))
 			expectServes(t, c.members[1], "k", "value-is-right")
 		})
 	}

@@ -22,7 +22,7 @@ func renewThrough(t *testing.T, m *Member) {
 	t.Helper()
 	granted, err := m.LeaseGrant(soonCtx(t), auth.Identity{}, &pb.LeaseGrantRequest{TTL: 100})
 	noError(t, err)
-	NewWithT(t).Expect(m.LeaseRenew(soonCtx(t), lease.ID(granted.ID))).To(BeEquivalentTo(100))
+	NewWithT(t).Expect(m.Leases.Renew(soonCtx(t), lease.ID(granted.ID))).To(BeEquivalentTo(100))
 }
 
 func TestDistantMembers(t *testing.T) {
@@ -30,12 +30,12 @@ func TestDistantMembers(t *testing.T) {
 	for name, test := range map[string]func(t *testing.T, leader, follower *Member){
 		"renew leases": func(t *testing.T, _, follower *Member) { renewThrough(t, follower) },
 		"ignore a false removal notice": func(t *testing.T, leader, follower *Member) {
-			follower.links.ReportRemoved(leader.id)
-			NewWithT(t).Consistently(follower.links.Leaving(), 10*roundTrip, roundTrip).ShouldNot(BeClosed())
+			follower.Links.ReportRemoved(leader.ID)
+			NewWithT(t).Consistently(follower.Links.Leaving(), 10*roundTrip, roundTrip).ShouldNot(BeClosed())
 		},
 		"hand over leadership": func(t *testing.T, leader, _ *Member) {
-			leader.leadership.HandOver(t.Context(), leader.id)
-			NewWithT(t).Expect(leader.node.Leader()).NotTo(BeElementOf(uint64(0), leader.id))
+			leader.Leadership.HandOver(t.Context(), leader.ID)
+			NewWithT(t).Expect(leader.Node.Leader()).NotTo(BeElementOf(uint64(0), leader.ID))
 		},
 	} {
 		runSimulated(t, name, func(t *testing.T) {
@@ -98,7 +98,7 @@ func TestRenewalPassesOverAURLThatHangsInDNS(t *testing.T) {
 		const hangs = "127.0.0.1:1" // sorts first
 		c := startWithDNS(t, func(address string) time.Duration { return map[string]time.Duration{hangs: time.Hour}[address] })
 		leader, follower := c.leaderAndFollower(t)
-		_, err := follower.UpdateMember(soonCtx(t), leader.id, []string{"http://" + hangs, c.ports[c.indexOf(leader)].url})
+		_, err := follower.Reconfig.Update(soonCtx(t), leader.ID, []string{"http://" + hangs, c.ports[c.indexOf(leader)].url})
 		noError(t, err)
 		renewThrough(t, follower)
 	})

@@ -13,7 +13,7 @@ func TestSnapshotNeedsALeaderOrData(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		open := func(m *Member) error {
-			db, err := m.OpenDatabase()
+			db, err := m.Snapshots.OpenDatabase()
 			if err != nil {
 				return err
 			}
@@ -22,7 +22,7 @@ func TestSnapshotNeedsALeaderOrData(t *testing.T) {
 		c := newTrio(t, nil)
 		m := startMember(t, c.cfgs[0])
 		w.Expect(open(m)).To(MatchError(snapshotter.ErrNoData))
-		w.Expect(m.snapshots.Status().Reading).To(BeZero())
+		w.Expect(m.Snapshots.Status().Reading).To(BeZero())
 		m.Stop()
 
 		c.start(t, 0, 1, 2)

@@ -31,9 +31,6 @@ type Meter struct {
 	Node    *raftnode.Meter
 }
 
-// Meter returns the member's counters.
-func (m *Member) Meter() *Meter { return m.meter }
-
 // Figures holds the gauges of a member.
 type Figures struct {
 	Leader, Term, Commit, Applied uint64
@@ -53,13 +50,10 @@ type Figures struct {
 	Installing                    bool // a received snapshot
 	DBQuota                       int64
 	LogBytes, LogFileBytes        int64 // of the raft log in memory, and in extra WAL segments for slow followers
-	Space                         SpaceFigures
+	Space                         space.Figures
 	// State is nil while a received snapshot replaces it, and once the member has stopped.
 	State *StateFigures
 }
-
-// SpaceFigures holds what the member does to stay below its quota.
-type SpaceFigures = space.Figures
 
 // StateFigures holds the gauges of the applied state.
 type StateFigures struct {
@@ -78,32 +72,32 @@ type StateFigures struct {
 
 // Figures samples all gauges. It never waits for the disk, and waits for the raft core only until ctx ends.
 func (m *Member) Figures(ctx context.Context) Figures {
-	unwell, _ := m.Health()
-	now, snapshots := time.Now(), m.snapshots.Status()
+	unwell, _ := m.Health.Reasons()
+	now, snapshots := time.Now(), m.Snapshots.Status()
 	f := Figures{
-		Leader: m.node.Leader(), Term: m.node.Term(), Commit: m.node.Commit(), Applied: m.store.Applied.Load(),
-		Queues:            m.node.Queues(),
-		DiskStalledFor:    m.monitor.StalledFor(now),
-		DiskLag:           m.node.DiskLag(now),
+		Leader: m.Node.Leader(), Term: m.Node.Term(), Commit: m.Node.Commit(), Applied: m.Store.Applied.Load(),
+		Queues:            m.Node.Queues(),
+		DiskStalledFor:    m.Monitor.StalledFor(now),
+		DiskLag:           m.Node.DiskLag(now),
 		DiskLagLimitBytes: m.shares.StallBytes,
 		Unwell:            unwell,
-		Conditions:        m.health.Codes(),
-		Watches:           m.store.Watches.Counts(),
-		OverdueLeases:     m.store.Clock.Overdue(now),
+		Conditions:        m.Health.Codes(),
+		Watches:           m.Store.Watches.Counts(),
+		OverdueLeases:     m.Store.Clock.Overdue(now),
 		TakingSnapshot:    snapshots.Taking,
 		SendingSnapshots:  snapshots.Sending,
 		ReadingSnapshots:  snapshots.Reading,
 		Installing:        m.applier.Installing(),
-		DBQuota:           m.cfg.Storage.Quota(),
-		LogBytes:          m.snapshots.LogBytes() + m.node.BacklogBytes(),
+		DBQuota:           m.Config.Storage.Quota(),
+		LogBytes:          m.Snapshots.LogBytes() + m.Node.BacklogBytes(),
 		LogFileBytes:      m.dir.ExtraWALBytes(),
 		Space:             m.space.Figures(),
 	}
-	f.InFlight, f.InFlightBytes = m.proposer.InFlight()
-	if f.Leader == m.id {
-		f.Lags = m.node.Lags(ctx)
+	f.InFlight, f.InFlightBytes = m.Proposer.InFlight()
+	if f.Leader == m.ID {
+		f.Lags = m.Node.Lags(ctx)
 	}
-	m.store.TryView(func(s *apply.State, b *backend.Backend) { f.State = stateFigures(s, b) })
+	m.Store.TryView(func(s *apply.State, b *backend.Backend) { f.State = stateFigures(s, b) })
 	return f
 }
 

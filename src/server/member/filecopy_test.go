@@ -18,10 +18,10 @@ func TestCopyOfAQuietDatabaseHasItsWrites(t *testing.T) {
 		m := startReady(t, singleConfig(t))
 		for n := range 10 {
 			m.put(t, fmt.Sprint("key", n), "value")
-			applied := m.store.Applied.Load()
+			applied := m.Store.Applied.Load()
 			time.Sleep(time.Second / 2)
 
-			data, err := os.ReadFile(m.store.Path())
+			data, err := os.ReadFile(m.Store.Path())
 			noError(t, err)
 			copied := filepath.Join(t.TempDir(), "db")
 			noError(t, os.WriteFile(copied, data, 0o600))

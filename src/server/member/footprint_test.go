@@ -58,7 +58,7 @@ func TestKeysAreRefusedBeforeTheyFillTheMemory(t *testing.T) {
 			w.Expect(propose(&pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{Key: longKey(i)}})).To(Succeed())
 		}
 		compact := func() {
-			revision, err := m.Revision()
+			revision, err := m.Store.Revision()
 			w.Expect(err).To(Succeed())
 			w.Expect(propose(&pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: revision}})).To(Succeed())
 		}

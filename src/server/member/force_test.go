@@ -44,7 +44,7 @@ func loseCluster(t *testing.T, adapt func(*config.Config)) *lostCluster {
 		leader.put(t, fmt.Sprint("k", i%7), fmt.Sprint(i))
 	}
 	var err error
-	c.learner, _, err = leader.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
+	c.learner, _, err = leader.Reconfig.Add(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
 	w.Expect(err).NotTo(HaveOccurred())
 	for i := range 50 {
 		leader.put(t, fmt.Sprint("k", i%7), fmt.Sprint(i))
@@ -72,19 +72,19 @@ func (c *lostCluster) force(t *testing.T, i int) *Member {
 func (c *lostCluster) expectOnlyMember(t *testing.T, m *Member) {
 	t.Helper()
 	w := NewWithT(t)
-	w.Expect(m.Members()).To(HaveExactElements(HaveField("ID", m.id)))
+	w.Expect(m.Topology.Members()).To(HaveExactElements(HaveField("ID", m.ID)))
 	w.Expect(m.IsLearner()).To(BeFalse())
 	expectSameMembers(t, m)
 	for _, other := range c.members {
-		if other != nil && other.id != m.id {
-			w.Expect(m.store.Cluster().IsRemoved(other.id)).To(BeTrue())
+		if other != nil && other.ID != m.ID {
+			w.Expect(m.Store.Cluster().IsRemoved(other.ID)).To(BeTrue())
 		}
 	}
 	view := m.backend().View()
 	defer view.Close()
 	removed, err := schema.RemovedMembers(view)
 	w.Expect(err).NotTo(HaveOccurred())
-	w.Expect(removed).To(ConsistOf(m.store.Cluster().Removed()))
+	w.Expect(removed).To(ConsistOf(m.Store.Cluster().Removed()))
 }
 
 // etcd#12288, etcd#20896, etcd#20071: exactly one member remains, even with a learner, a raft snapshot or no database. It can then restart
@@ -100,7 +100,7 @@ func TestForceNewClusterLeavesOneMember(t *testing.T) {
 			cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 20, 5
 		}},
 		"from the log alone": {before: func(t *testing.T, m *Member) {
-			NewWithT(t).Expect(os.Remove(m.store.Path())).To(Succeed())
+			NewWithT(t).Expect(os.Remove(m.Store.Path())).To(Succeed())
 		}},
 	} {
 		runSimulated(t, name, func(t *testing.T) {
@@ -121,7 +121,7 @@ func TestForceNewClusterLeavesOneMember(t *testing.T) {
 			w.Expect(m.get(t, "a")).To(Equal("1"))
 			c.attach(1, m)
 			n := newNewcomer(t, "m9")
-			_, all, err := m.AddMember(soonCtx(t), []string{n.url}, false)
+			_, all, err := m.Reconfig.Add(soonCtx(t), []string{n.url}, false)
 			w.Expect(err).NotTo(HaveOccurred())
 			n.start(t, all)
 			w.Eventually(n.Ready(), soon).Should(BeClosed())
@@ -136,7 +136,7 @@ func TestForceNewClusterLeavesOneMember(t *testing.T) {
 func appendTo(t *testing.T, m *Member, entries func(term, next uint64) []*raftpb.Entry) {
 	t.Helper()
 	w := NewWithT(t)
-	log, contents, err := wal.Open(m.cfg.WALPath(), wal.Mark{}, wal.Options{FS: vfs.OS(), SegmentBytes: defaultSegments})
+	log, contents, err := wal.Open(m.Config.WALPath(), wal.Mark{}, wal.Options{FS: vfs.OS(), SegmentBytes: defaultSegments})
 	w.Expect(err).NotTo(HaveOccurred())
 	w.Expect(log.Append(nil, entries(contents.HardState.GetTerm(), uint64(len(contents.Entries))+1))).To(Succeed())
 	w.Expect(log.Sync()).To(Succeed())
@@ -174,7 +174,7 @@ func TestForcingIsFinishedAfterACrash(t *testing.T) {
 		w := NewWithT(t)
 		c := loseCluster(t, nil)
 		appendTo(t, c.members[0], func(term, next uint64) []*raftpb.Entry {
-			data, err := proto.Marshal(membership.RemoveChange(c.members[1].id))
+			data, err := proto.Marshal(membership.RemoveChange(c.members[1].ID))
 			w.Expect(err).NotTo(HaveOccurred())
 			return []*raftpb.Entry{{Index: new(next), Term: new(term), Type: raftpb.EntryConfChange.Enum(), Data: data}}
 		})
@@ -190,7 +190,7 @@ func TestForcedLearnerIsAVoter(t *testing.T) {
 		c.start(t, 0, 1, 2)
 		leader, _ := c.leaderAndFollower(t)
 		n := newNewcomer(t, "m3")
-		_, all, err := leader.AddMember(soonCtx(t), []string{n.url}, true)
+		_, all, err := leader.Reconfig.Add(soonCtx(t), []string{n.url}, true)
 		w.Expect(err).NotTo(HaveOccurred())
 		n.start(t, all)
 		w.Eventually(n.Ready(), soon).Should(BeClosed())
@@ -224,8 +224,8 @@ func TestForcedMemberMissingFromItsOwnLog(t *testing.T) {
 		w.Expect(log.Sync()).To(Succeed())
 		w.Expect(log.Close()).To(Succeed())
 		m := startReady(t, cfg)
-		w.Expect(m.Members()).To(HaveExactElements(And(HaveField("ID", uint64(99)), HaveField("Name", "m0"))))
-		w.Expect(m.store.Cluster().Removed()).To(Equal([]uint64{5}))
+		w.Expect(m.Topology.Members()).To(HaveExactElements(And(HaveField("ID", uint64(99)), HaveField("Name", "m0"))))
+		w.Expect(m.Store.Cluster().Removed()).To(Equal([]uint64{5}))
 		expectSameMembers(t, m)
 	})
 }
@@ -236,11 +236,11 @@ func TestRemovedMemberIsNotForced(t *testing.T) {
 		c := newTrio(t, withoutReconfigCheck)
 		c.start(t, 0, 1, 2)
 		_, follower := c.leaderAndFollower(t)
-		_, err := follower.RemoveMember(soonCtx(t), follower.id)
+		_, err := follower.Reconfig.Remove(soonCtx(t), follower.ID)
 		w.Expect(err).NotTo(HaveOccurred())
-		w.Eventually(func() bool { return follower.store.Cluster().IsRemoved(follower.id) }, soon).Should(BeTrue())
+		w.Eventually(func() bool { return follower.Store.Cluster().IsRemoved(follower.ID) }, soon).Should(BeTrue())
 		follower.Stop()
-		cfg := *follower.cfg
+		cfg := *follower.Config
 		cfg.Storage.ForceNewCluster = true
 		w.Expect(startError(t, &cfg)).To(MatchError(ContainSubstring("was removed from the cluster")))
 	})
@@ -252,13 +252,14 @@ func TestForcedMemberIgnoresFormerPeers(t *testing.T) {
 		w := NewWithT(t)
 		c := loseCluster(t, nil)
 		m := c.force(t, 0)
-		w.Expect(m.dir.Accepts(c.members[1].id)).To(BeFalse())
+		w.Expect(m.dir.Accepts(c.members[1].ID)).To(BeFalse())
 		w.Expect(m.dir.Accepts(12345)).To(BeFalse(), "one that was added after the end of this log")
-		term := m.node.Term()
-		w.Expect(events{m}.Process(t.Context(), &raftpb.Message{
-			Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(12345)), To: new(m.id), Term: new(term + 5),
+		term := m.Node.Term()
+		routes := &events{store: m.Store, dir: m.dir, up: &hooks{node: m.Node, mixed: m.mixed, catchup: m.catchup}}
+		w.Expect(routes.Process(t.Context(), &raftpb.Message{
+			Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(12345)), To: new(m.ID), Term: new(term + 5),
 		})).To(Succeed())
-		w.Expect(m.node.Status().Term).To(Equal(&term))
+		w.Expect(m.Node.Status().Term).To(Equal(&term))
 		m.put(t, "a", "1")
 	})
 }
@@ -290,8 +291,8 @@ func TestForcedMemberDoesNotStopFormerPeers(t *testing.T) {
 			}
 			w.Eventually(func() int { return logged[i].FilterMessageSnippet("ignoring a removal notice").Len() }, soon).Should(BeNumerically(">", 0))
 			m.put(t, "a", "2")
-			w.Expect(m.Removed()).NotTo(BeClosed())
-			w.Expect(m.Members()).To(HaveLen(3))
+			w.Expect(m.Links.Removed()).NotTo(BeClosed())
+			w.Expect(m.Topology.Members()).To(HaveLen(3))
 		}
 		w.Expect(c.members[rogue].get(t, "a")).To(Equal("1"))
 	})
@@ -308,11 +309,11 @@ func TestLearnersArePromotedAutomatically(t *testing.T) {
 		})
 		c.start(t, 0, 1, 2)
 		leader, _ := c.leaderAndFollower(t)
-		absent, _, err := leader.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
+		absent, _, err := leader.Reconfig.Add(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
 		w.Expect(err).NotTo(HaveOccurred())
 		n := newNewcomer(t, "m3")
 		n.cfg.Limits.MaxLearners = 2
-		added, all, err := leader.AddMember(soonCtx(t), []string{n.url}, true)
+		added, all, err := leader.Reconfig.Add(soonCtx(t), []string{n.url}, true)
 		w.Expect(err).NotTo(HaveOccurred())
 		for i := range all {
 			if all[i].ID == absent.ID {
@@ -320,8 +321,8 @@ func TestLearnersArePromotedAutomatically(t *testing.T) {
 			}
 		}
 		n.start(t, all)
-		w.Eventually(func() bool { return leader.store.Cluster().IsLearner(added.ID) }, soon).Should(BeFalse())
-		w.Expect(leader.store.Cluster().IsLearner(absent.ID)).To(BeTrue(), "etcd#15096")
+		w.Eventually(func() bool { return leader.Store.Cluster().IsLearner(added.ID) }, soon).Should(BeFalse())
+		w.Expect(leader.Store.Cluster().IsLearner(absent.ID)).To(BeTrue(), "etcd#15096")
 	})
 }
 
@@ -331,13 +332,13 @@ func TestForceNewClusterAppliesOnce(t *testing.T) {
 		w := NewWithT(t)
 		c := loseCluster(t, nil)
 		m := c.force(t, 0)
-		added, _, err := m.AddMember(soonCtx(t), []string{"http://127.0.0.1:3"}, true)
+		added, _, err := m.Reconfig.Add(soonCtx(t), []string{"http://127.0.0.1:3"}, true)
 		w.Expect(err).NotTo(HaveOccurred())
 		m.Stop()
 		again := *c.cfgs[0]
 		again.Storage.ForceNewCluster = true
 		m = startReady(t, &again)
-		w.Expect(m.Members()).To(ConsistOf(HaveField("ID", m.id), HaveField("ID", added.ID)))
+		w.Expect(m.Topology.Members()).To(ConsistOf(HaveField("ID", m.ID), HaveField("ID", added.ID)))
 		m.Stop()
 		m = startReady(t, c.cfgs[0])
 		m.Stop()

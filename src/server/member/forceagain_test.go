@@ -40,7 +40,7 @@ func TestForceNewClusterAppliesAgainToTwoVoters(t *testing.T) {
 			c.launch(t, 0)
 			c.heal()
 			w.Eventually(c.members[0].Ready(), soon).Should(BeClosed())
-			w.Expect(c.members[0].Members()).To(HaveLen(tt.want))
+			w.Expect(c.members[0].Topology.Members()).To(HaveLen(tt.want))
 			w.Expect(c.members[0].get(t, "acknowledged")).To(Equal("yes"))
 		})
 	}

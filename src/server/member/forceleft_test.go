@@ -31,7 +31,7 @@ func (c *trio) expectForceOnlyOnPurpose(t *testing.T) {
 		c.stop(0)
 		c.cfgs[0].Storage.ForceNewCluster = start.flag
 		c.startSmall(t, 0)
-		NewWithT(t).Expect(c.members[0].Members()).To(HaveLen(start.members))
+		NewWithT(t).Expect(c.members[0].Topology.Members()).To(HaveLen(start.members))
 	}
 }
 
@@ -125,6 +125,6 @@ func TestOwnRestartNeitherForcesNorForgets(t *testing.T) {
 		c.heal()
 		c.stop(0)
 		c.startSmall(t, 0)
-		w.Expect(c.members[0].Members()).To(HaveLen(2))
+		w.Expect(c.members[0].Topology.Members()).To(HaveLen(2))
 	})
 }

@@ -86,18 +86,18 @@ func TestForcedWithUncommittedChanges(t *testing.T) {
 					m.Stop()
 				}
 				m = startReady(t, cfg)
-				w.Expect(m.Members()).To(HaveExactElements(HaveField("ID", uint64(1))))
+				w.Expect(m.Topology.Members()).To(HaveExactElements(HaveField("ID", uint64(1))))
 				expectSameMembers(t, m)
 				w.Expect(m.get(t, "k")).To(Equal("last"))
 			}
 			n := newNewcomer(t, "m9")
-			_, all, err := m.AddMember(soonCtx(t), []string{n.url}, true)
+			_, all, err := m.Reconfig.Add(soonCtx(t), []string{n.url}, true)
 			w.Expect(err).NotTo(HaveOccurred())
 			w.Expect(all).To(HaveLen(2))
 			m.put(t, "k", "after")
 			m.Stop()
 			m = startReady(t, cfg)
-			w.Expect(m.Members()).To(HaveLen(2))
+			w.Expect(m.Topology.Members()).To(HaveLen(2))
 			w.Expect(m.get(t, "k")).To(Equal("after"))
 		})
 	}
@@ -111,7 +111,7 @@ func TestForcedWithUncommittedRemovalBehindASnapshot(t *testing.T) {
 		survivor := c.members[1]
 		w.Expect(survivor.lastSnapshot()).To(BeNumerically(">", 0))
 		appendTo(t, survivor, func(term, next uint64) []*raftpb.Entry {
-			data, err := proto.Marshal(membership.RemoveChange(survivor.id))
+			data, err := proto.Marshal(membership.RemoveChange(survivor.ID))
 			w.Expect(err).NotTo(HaveOccurred())
 			return []*raftpb.Entry{{Index: new(next), Term: new(term), Type: raftpb.EntryConfChange.Enum(), Data: data}}
 		})

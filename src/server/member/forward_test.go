@@ -47,17 +47,17 @@ func TestForwardedRequestsFollowTheLeader(t *testing.T) {
 		w.Expect(err).NotTo(HaveOccurred())
 		arrived, results := c.withhold(t, leader, "/leases", false), make(chan error, 2)
 		go func() {
-			_, err := follower.LeaseRenew(t.Context(), lease.ID(granted.ID))
+			_, err := follower.Leases.Renew(t.Context(), lease.ID(granted.ID))
 			results <- err
 		}()
 		go func() {
-			_, err := follower.LeaseTimeToLive(t.Context(), &pb.LeaseTimeToLiveRequest{ID: granted.ID})
+			_, err := follower.Leases.TimeToLive(t.Context(), &pb.LeaseTimeToLiveRequest{ID: granted.ID})
 			results <- err
 		}()
 		for range cap(results) {
 			w.Eventually(arrived, soon).Should(Receive())
 		}
-		w.Expect(leader.MoveLeader(soonCtx(t), follower.id)).To(Succeed())
+		w.Expect(leader.Leadership.Move(soonCtx(t), follower.ID)).To(Succeed())
 		for range cap(results) {
 			w.Expect(<-results).To(Succeed())
 		}
@@ -77,17 +77,17 @@ func TestForwardedPromotionFollowsTheLeader(t *testing.T) {
 			w.Expect(follower.ReadIndex(soonCtx(t))).To(Succeed())
 			arrived, result := c.withhold(t, leader, "/members/promote/", served), make(chan error, 1)
 			go func() {
-				_, err := follower.PromoteMember(t.Context(), learner.id)
+				_, err := follower.promote(t.Context(), learner.ID)
 				result <- err
 			}()
 			w.Eventually(arrived, soon).Should(Receive())
-			w.Expect(leader.MoveLeader(soonCtx(t), follower.id)).To(Succeed())
+			w.Expect(leader.Leadership.Move(soonCtx(t), follower.ID)).To(Succeed())
 			err := <-result
 			if !served && errors.Is(err, errs.ErrLearnerNotReady) {
 				return // the new leader has responded, before it heard from the learner
 			}
 			w.Expect(err).NotTo(HaveOccurred())
-			w.Expect(follower.store.Cluster().IsLearner(learner.id)).To(BeFalse())
+			w.Expect(follower.Store.Cluster().IsLearner(learner.ID)).To(BeFalse())
 		})
 	}
 }
@@ -97,13 +97,13 @@ func (c *trio) addLearner(t *testing.T, leader *Member) *newcomer {
 	t.Helper()
 	w := NewWithT(t)
 	n := newNewcomer(t, "m3")
-	_, all, err := leader.AddMember(soonCtx(t), []string{n.url}, true)
+	_, all, err := leader.Reconfig.Add(soonCtx(t), []string{n.url}, true)
 	w.Expect(err).NotTo(HaveOccurred())
 	n.start(t, all)
 	w.Eventually(n.Ready(), soon).Should(BeClosed())
 	w.Eventually(func() bool {
-		progress := leader.node.Status().Progress
-		return progress[n.id].Match == progress[leader.id].Match && !leader.activeSince(n.id).IsZero()
+		progress := leader.Node.Status().Progress
+		return progress[n.ID].Match == progress[leader.ID].Match && !leader.Topology.ActiveSince(n.ID).IsZero()
 	}, soon).Should(BeTrue())
 	return n
 }

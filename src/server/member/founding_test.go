@@ -70,7 +70,7 @@ func TestBootstrapSurvivesAPowerCutOnAllMembers(t *testing.T) {
 			for _, m := range c.members {
 				w.Expect(m.ReadIndex(t.Context())).To(Succeed())
 				w.Expect(m.get(t, "a")).To(Equal("1"))
-				w.Expect(m.Members()).To(HaveLen(3))
+				w.Expect(m.Topology.Members()).To(HaveLen(3))
 			}
 		})
 	}
@@ -84,14 +84,14 @@ func TestMemberStoppedBeforeItsFirstEntryComesBack(t *testing.T) {
 		c := newTrio(t, withoutReconfigCheck)
 		c.start(t, 0, 1)
 		published := func(id uint64, name string) {
-			_, err := c.members[0].Propose(soonCtx(t), &pb.InternalRaftRequest{ClusterMemberAttrSet: &membershippb.ClusterMemberAttrSetRequest{
+			_, err := c.members[0].Proposer.Propose(soonCtx(t), &pb.InternalRaftRequest{ClusterMemberAttrSet: &membershippb.ClusterMemberAttrSetRequest{
 				Member_ID: id, MemberAttributes: &membershippb.Attributes{Name: name, ClientUrls: []string{"http://127.0.0.1:2"}},
 			}})
 			w.Expect(err).NotTo(HaveOccurred())
 		}
 
 		tornBootstrap(t, c.cfgs[2], 0)
-		for _, one := range c.members[0].Members() {
+		for _, one := range c.members[0].Topology.Members() {
 			if len(one.ClientURLs) == 0 {
 				published(one.ID, "m2")
 			}
@@ -99,10 +99,10 @@ func TestMemberStoppedBeforeItsFirstEntryComesBack(t *testing.T) {
 		c.start(t, 2)
 
 		n := newNewcomer(t, "m3")
-		added, all, err := c.members[0].AddMember(soonCtx(t), []string{n.url}, false)
+		added, all, err := c.members[0].Reconfig.Add(soonCtx(t), []string{n.url}, false)
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Expect(os.MkdirAll(n.cfg.SnapDir(), 0o700)).To(Succeed())
-		log, err := wal.Create(n.cfg.WALPath(), walMetadata(added.ID, c.members[0].clusterID), wal.Options{FS: vfs.OS(), SegmentBytes: defaultSegments})
+		log, err := wal.Create(n.cfg.WALPath(), walMetadata(added.ID, c.members[0].ClusterID), wal.Options{FS: vfs.OS(), SegmentBytes: defaultSegments})
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Expect(log.Close()).To(Succeed())
 		published(added.ID, "m3")

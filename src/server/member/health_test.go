@@ -25,7 +25,7 @@ func startOnFS(t *testing.T, fs vfs.FS) (*Member, <-chan error) {
 }
 
 func (m *Member) reasons() []error {
-	reasons, _ := m.Health()
+	reasons, _ := m.Health.Reasons()
 	return reasons
 }
 
@@ -36,7 +36,7 @@ func TestStuckDiskIsReported(t *testing.T) {
 		fault := vfstest.NewFault(vfs.OS())
 		m, _ := startOnFS(t, fault)
 		w.Eventually(m.reasons, soon).Should(BeEmpty(), "the disk may have been slow at the start")
-		_, changed := m.Health()
+		_, changed := m.Health.Reasons()
 		gate := make(chan struct{})
 		release := sync.OnceFunc(func() { close(gate) })
 		t.Cleanup(release)
@@ -83,8 +83,8 @@ func TestUnhealthyLeaderTransfersLeadership(t *testing.T) {
 		c := newTrio(t, nil)
 		c.start(t, 0, 1, 2)
 		first := c.awaitLeader(t)
-		noError(t, c.members[first].CompareFirst(soonCtx(t))) // a later confirmation would end the condition
-		c.members[first].health.SetDiffers(errs.ErrDiffers)
+		noError(t, c.members[first].Arbiter.CompareFirst(soonCtx(t))) // a later confirmation would end the condition
+		c.members[first].Health.SetDiffers(errs.ErrDiffers)
 		w.Eventually(c.leader, soon).ShouldNot(Or(Equal(-1), Equal(first)))
 		w.Consistently(c.leader, never).ShouldNot(Equal(first))
 		c.members[(first+1)%3].put(t, "k", "v")
@@ -98,7 +98,7 @@ func TestProbe(t *testing.T) {
 		w := NewWithT(t)
 		fault := vfstest.NewFault(vfs.OS())
 		m, _ := startOnFS(t, fault)
-		w.Expect(m.Probe(t.Context(), time.Minute)).To(Succeed())
+		w.Expect(m.Monitor.Probe(t.Context(), time.Minute)).To(Succeed())
 		w.Expect(m.Condition()).To(HavePrefix("leader, term "))
 		gate := make(chan struct{})
 		release := sync.OnceFunc(func() { close(gate) })
@@ -106,14 +106,14 @@ func TestProbe(t *testing.T) {
 		fault.Add(vfstest.Rule{Op: vfstest.OpSync, Do: func() { <-gate }})
 		put := make(chan error, 1)
 		go func() { put <- m.do(t, putOf("k", 1)) }()
-		w.Eventually(func() error { return m.Probe(t.Context(), time.Millisecond) }, soon).Should(MatchError(ContainSubstring("a WAL write has been blocked")))
-		w.Expect(m.Probe(t.Context(), time.Minute)).To(Succeed(), "the bound is for the caller to choose")
+		w.Eventually(func() error { return m.Monitor.Probe(t.Context(), time.Millisecond) }, soon).Should(MatchError(ContainSubstring("a WAL write has been blocked")))
+		w.Expect(m.Monitor.Probe(t.Context(), time.Minute)).To(Succeed(), "the bound is for the caller to choose")
 		release()
 		w.Eventually(put, soon).Should(Receive(BeNil()))
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
-		w.Eventually(func() error { return m.Probe(ended, time.Minute) }, soon).Should(MatchError(ContainSubstring("raft is not responding")))
+		w.Eventually(func() error { return m.Monitor.Probe(ended, time.Minute) }, soon).Should(MatchError(ContainSubstring("raft is not responding")))
 		m.Stop()
-		w.Expect(m.Probe(t.Context(), time.Minute)).To(Succeed())
+		w.Expect(m.Monitor.Probe(t.Context(), time.Minute)).To(Succeed())
 	})
 }

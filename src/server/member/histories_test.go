@@ -30,7 +30,7 @@ func (c *trio) elect(t *testing.T, times int) {
 	for n := range times {
 		to := c.members[n%2]
 		NewWithT(t).Eventually(func() bool {
-			to.node.TransferLeader(to.id)
+			to.Node.TransferLeader(to.ID)
 			return to.leads()
 		}, soon, "50ms").Should(BeTrue())
 		to.put(t, "term", fmt.Sprint(n))
@@ -153,7 +153,7 @@ func TestWitnessOfARollbackJoinsTheQuorumThatHasServedSince(t *testing.T) {
 					c.behindProxy(t, j, http.StatusGatewayTimeout, func(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/raft") })
 				}
 				time.Sleep(5 * time.Second)
-				NewWithT(t).Expect(c.members[2].fence.State().Peers[c.members[i].id].Runs).To(HaveLen(2))
+				NewWithT(t).Expect(c.members[2].Fence.State().Peers[c.members[i].ID].Runs).To(HaveLen(2))
 				c.stopAll()
 				c.cfgs[i].DataDir = older
 			}
@@ -167,7 +167,7 @@ func TestWitnessOfARollbackJoinsTheQuorumThatHasServedSince(t *testing.T) {
 			c.launch(t, 2)
 			for _, m := range c.members {
 				expectServes(t, m, "a", "new")
-				NewWithT(t).Expect(m.fence.State().Directory.Incarnation).To(BeZero(), "it was never fenced")
+				NewWithT(t).Expect(m.Fence.State().Directory.Incarnation).To(BeZero(), "it was never fenced")
 			}
 		})
 	}
@@ -183,7 +183,7 @@ func TestCopiesFromDifferentTimesResume(t *testing.T) {
 			c.members[i].put(t, "copy", fmt.Sprint(i))
 			rollBacks = append(rollBacks, c.backUp(t, i))
 			for _, m := range c.members[i+1:] {
-				w.Eventually(m.activeSince, soon).WithArguments(c.members[i].id).ShouldNot(BeZero(), "it has met the new process")
+				w.Eventually(m.Topology.ActiveSince, soon).WithArguments(c.members[i].ID).ShouldNot(BeZero(), "it has met the new process")
 			}
 		}
 		for _, rollBack := range rollBacks {
@@ -192,7 +192,7 @@ func TestCopiesFromDifferentTimesResume(t *testing.T) {
 		c.launch(t, 2)
 		c.launch(t, 0)
 		w.Eventually(c.members[0].NotFounded, soon).Should(MatchError(errs.ErrRejoining))
-		w.Consistently(c.members[2].node.Leader, never).Should(BeZero(), "the member that is down may have more")
+		w.Consistently(c.members[2].Node.Leader, never).Should(BeZero(), "the member that is down may have more")
 		c.launch(t, 1)
 		for _, m := range c.members {
 			expectServes(t, m, "copy", "2")
@@ -205,7 +205,7 @@ func TestHashOfAnUncheckedProcessIsIgnored(t *testing.T) {
 		c := grownTrio(t)
 		c.wipe(t, 0)
 		c.behindProxy(t, 0, http.StatusGatewayTimeout, func(r *http.Request) bool { return !strings.HasPrefix(r.URL.Path, "/members") })
-		_, err := c.members[1].peerHash(true)(t.Context(), c.members[0].id, 0)
+		_, err := c.members[1].Arbiter.Peers.RunningHashKV(t.Context(), c.members[0].ID, 0)
 		NewWithT(t).Expect(err).To(MatchError(ContainSubstring("history check")))
 	})
 }

@@ -46,7 +46,7 @@ func heldAt(t *testing.T, version string, edit func(*Member, *backend.Backend), 
 func storeVersion(t *testing.T, m *Member, version string, edit func(*Member, *backend.Backend)) {
 	t.Helper()
 	w := NewWithT(t)
-	b, err := backend.Open(backend.Options{Path: m.store.Path()})
+	b, err := backend.Open(backend.Options{Path: m.Store.Path()})
 	w.Expect(err).NotTo(HaveOccurred())
 	schema.PutClusterVersion(b, version)
 	schema.PutStorageVersion(b, schema.StorageVersionFor(version))
@@ -64,23 +64,23 @@ func TestHoldEndsWithFinalize(t *testing.T) {
 			cfg := heldAt(t, version, nil)
 			cfg.Cluster.HoldVersion, cfg.Limits.MaxLearners = !legacy.Is(version), 2
 			m := startReady(t, cfg)
-			w.Expect(m.versions.Decide(soonCtx(t))).To(Succeed())
-			w.Expect(m.ValidateDowngrade(soonCtx(t), "finalize")).To(Equal(version[:3]))
+			w.Expect(m.Versions.Decide(soonCtx(t))).To(Succeed())
+			w.Expect(m.Versions.ValidateDowngrade(soonCtx(t), "finalize")).To(Equal(version[:3]))
 
-			learner, _, err := m.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
+			learner, _, err := m.Reconfig.Add(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
 			w.Expect(err).NotTo(HaveOccurred())
-			w.Expect(m.EnableDowngrade(soonCtx(t), "finalize")).Error().To(MatchError(ContainSubstring("does not respond")))
+			w.Expect(m.Versions.EnableDowngrade(soonCtx(t), "finalize")).Error().To(MatchError(ContainSubstring("does not respond")))
 			if legacy.Is(version) {
-				_, _, err = m.AddMember(soonCtx(t), []string{"http://127.0.0.1:3"}, true)
+				_, _, err = m.Reconfig.Add(soonCtx(t), []string{"http://127.0.0.1:3"}, true)
 				w.Expect(err).To(MatchError(membership.ErrTooManyLearners))
-				w.Expect(m.EnableDowngrade(soonCtx(t), "3.3")).Error().To(MatchError(clusterversion.ErrDowngradeTarget))
+				w.Expect(m.Versions.EnableDowngrade(soonCtx(t), "3.3")).Error().To(MatchError(clusterversion.ErrDowngradeTarget))
 			}
-			w.Expect(m.RemoveMember(soonCtx(t), learner.ID)).To(HaveLen(1))
-			w.Expect(m.Versions()).To(And(HaveField("Cluster", version), HaveField("Storage", schema.StorageVersionFor(version))))
+			w.Expect(m.Reconfig.Remove(soonCtx(t), learner.ID)).To(HaveLen(1))
+			w.Expect(m.ReportVersions()).To(And(HaveField("Cluster", version), HaveField("Storage", schema.StorageVersionFor(version))))
 			w.Expect(m.StatusDetails(true)).To(ContainSubstring(`"holds_version":true`))
 
 			for range 2 {
-				w.Expect(m.EnableDowngrade(soonCtx(t), "finalize")).To(Equal("3.7"))
+				w.Expect(m.Versions.EnableDowngrade(soonCtx(t), "finalize")).To(Equal("3.7"))
 			}
 			m.awaitVersion(t, "3.7.0")
 			w.Expect(m.StatusDetails(true)).NotTo(ContainSubstring("holds_version"))
@@ -96,7 +96,7 @@ func TestMissingFinalizeSnapshotIsTakenAtStart(t *testing.T) {
 			cfg := heldAt(t, version, nil)
 			cfg.Cluster.HoldVersion = true
 			m := startReady(t, cfg)
-			m.snapshots.Force()
+			m.Snapshots.Force()
 			m.put(t, "k", "v")
 			w.Eventually(m.lastSnapshot, soon).ShouldNot(BeZero())
 			restartSavesSnapshot := func() bool {
@@ -123,18 +123,18 @@ func TestOneFollowerHoldsVersion36(t *testing.T) {
 		c.cfgs[2].Cluster.HoldVersion = true
 		c.start(t, 0, 1)
 		leader := c.members[c.awaitLeader(t)]
-		w.Eventually(leader.Versions, soon).Should(HaveField("Cluster", "3.0.0"))
-		_, err := leader.Propose(soonCtx(t), &pb.InternalRaftRequest{ClusterVersionSet: &membershippb.ClusterVersionSetRequest{Ver: "3.6.0"}})
+		w.Eventually(leader.ReportVersions, soon).Should(HaveField("Cluster", "3.0.0"))
+		_, err := leader.Proposer.Propose(soonCtx(t), &pb.InternalRaftRequest{ClusterVersionSet: &membershippb.ClusterVersionSetRequest{Ver: "3.6.0"}})
 		w.Expect(err).NotTo(HaveOccurred())
 		c.start(t, 2)
-		w.Expect(leader.versions.Decide(soonCtx(t))).To(Succeed())
-		w.Expect(leader.Versions().Cluster).To(Equal("3.6.0"))
+		w.Expect(leader.Versions.Decide(soonCtx(t))).To(Succeed())
+		w.Expect(leader.ReportVersions().Cluster).To(Equal("3.6.0"))
 
 		c.stop(2)
 		c.cfgs[2].Cluster.HoldVersion = false
 		c.start(t, 2)
-		w.Expect(leader.versions.Decide(soonCtx(t))).To(Succeed())
-		w.Expect(leader.Versions().Cluster).To(Equal("3.7.0"))
+		w.Expect(leader.Versions.Decide(soonCtx(t))).To(Succeed())
+		w.Expect(leader.ReportVersions().Cluster).To(Equal("3.7.0"))
 	})
 }
 
@@ -142,21 +142,21 @@ func TestLegacyMembersComeFromTheLog(t *testing.T) {
 	t.Parallel()
 	for name, edit := range map[string]func(*Member, *backend.Backend){
 		"a stale row":   func(_ *Member, b *backend.Backend) { schema.PutMember(b, membership.Member{ID: 7, Name: "stale"}) },
-		"a missing row": func(m *Member, b *backend.Backend) { b.Delete(backend.Members, []byte(membership.FormatID(m.id))) },
+		"a missing row": func(m *Member, b *backend.Backend) { b.Delete(backend.Members, []byte(membership.FormatID(m.ID))) },
 		"rows ahead of the index": func(_ *Member, b *backend.Backend) {
 			b.Delete(backend.Meta, []byte("consistent_index"))
 			b.Delete(backend.Meta, []byte("term"))
 		},
 		"the term and members from before a rollback": func(m *Member, b *backend.Backend) {
 			index, _ := b.Applied()
-			b.Commit(backend.Applied{Index: index, Term: 1, ConfState: &raftpb.ConfState{Learners: []uint64{m.id}}})
+			b.Commit(backend.Applied{Index: index, Term: 1, ConfState: &raftpb.ConfState{Learners: []uint64{m.ID}}})
 		},
 	} {
 		runSimulated(t, name, func(t *testing.T) {
 			w := NewWithT(t)
 			m := startReady(t, heldAt(t, legacy.Etcd34, edit))
-			w.Expect(m.Members()).To(HaveExactElements(And(HaveField("ID", m.id), HaveField("IsLearner", false))))
-			w.Expect(m.store.Cluster().Removed()).To(BeEmpty())
+			w.Expect(m.Topology.Members()).To(HaveExactElements(And(HaveField("ID", m.ID), HaveField("IsLearner", false))))
+			w.Expect(m.Store.Cluster().Removed()).To(BeEmpty())
 			expectSameMembers(t, m)
 		})
 	}
@@ -168,7 +168,7 @@ func TestEntriesOfEtcd34(t *testing.T) {
 		for _, version := range []string{legacy.Etcd34, legacy.Etcd35} {
 			w := NewWithT(t)
 			m := startReady(t, heldAt(t, version, nil, added))
-			w.Expect(m.access.AddUser(soonCtx(t), auth.Identity{}, &pb.AuthUserAddRequest{Name: "new", Password: "new secret"})).To(Succeed())
+			w.Expect(m.Access.AddUser(soonCtx(t), auth.Identity{}, &pb.AuthUserAddRequest{Name: "new", Password: "new secret"})).To(Succeed())
 			view := m.backend().View()
 			users, err := schema.Users(view)
 			view.Close()
@@ -177,7 +177,7 @@ func TestEntriesOfEtcd34(t *testing.T) {
 				w.Expect(bcrypt.CompareHashAndPassword(u.Password, append(u.Name, " secret"...))).To(Succeed())
 			}
 			m.Stop()
-			log, err := wal.Read(m.cfg.WALPath(), wal.Mark{}, wal.Options{})
+			log, err := wal.Read(m.Config.WALPath(), wal.Mark{}, wal.Options{})
 			w.Expect(err).NotTo(HaveOccurred())
 			for _, text := range []string{"new secret", "/attributes"} {
 				logged := slices.ContainsFunc(log.Entries, func(e *raftpb.Entry) bool { return bytes.Contains(e.GetData(), []byte(text)) })
@@ -203,15 +203,15 @@ func TestRequestsThatOnlyOldPatchesApplyAreNotProposed(t *testing.T) {
 		del := &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: []byte("k")}}}
 		for _, r := range []*pb.InternalRaftRequest{
 			{AuthRoleAdd: &pb.AuthRoleAddRequest{Name: "r"}}, grant("a", ""), grant("a", "b"), grant("b", "\x00"), nested(put),
-			{Alarm: &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: m.id, Alarm: pb.AlarmType_NOSPACE}}, nested(del),
+			{Alarm: &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: m.ID, Alarm: pb.AlarmType_NOSPACE}}, nested(del),
 		} {
-			w.Expect(m.Propose(soonCtx(t), r)).Error().NotTo(HaveOccurred())
+			w.Expect(m.Proposer.Propose(soonCtx(t), r)).Error().NotTo(HaveOccurred())
 		}
-		before := m.node.Commit()
+		before := m.Node.Commit()
 		for _, r := range []*pb.InternalRaftRequest{grant("", "\x00"), grant("b", "a"), grant("a", "a"), nested(put)} {
-			w.Expect(m.Propose(soonCtx(t), r)).Error().To(HaveOccurred())
+			w.Expect(m.Proposer.Propose(soonCtx(t), r)).Error().To(HaveOccurred())
 		}
-		w.Expect(m.node.Commit()).To(Equal(before))
+		w.Expect(m.Node.Commit()).To(Equal(before))
 	})
 }
 
@@ -224,10 +224,10 @@ func TestTokensOfEtcd34(t *testing.T) {
 				{AuthUserAdd: &pb.AuthUserAddRequest{Name: auth.Root, Password: "secret"}},
 				{AuthUserGrantRole: &pb.AuthUserGrantRoleRequest{User: auth.Root, Role: auth.Root}}, {AuthEnable: &pb.AuthEnableRequest{}},
 			} {
-				w.Expect(m.Propose(soonCtx(t), r)).Error().NotTo(HaveOccurred())
+				w.Expect(m.Proposer.Propose(soonCtx(t), r)).Error().NotTo(HaveOccurred())
 			}
-			token, err := m.access.Authenticate(soonCtx(t), auth.Root, "secret")
-			w.Expect(token, err).To(HaveSuffix(".%d", m.store.Applied.Load()-behind))
+			token, err := m.Access.Authenticate(soonCtx(t), auth.Root, "secret")
+			w.Expect(token, err).To(HaveSuffix(".%d", m.Store.Applied.Load()-behind))
 		}
 	})
 }

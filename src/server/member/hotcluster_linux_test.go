@@ -21,7 +21,7 @@ func (c *trio) hotCopies(t *testing.T, later ...string) {
 	copyAll := func() (dirs []string) {
 		time.Sleep(3 * time.Second) // until the lineage is saved
 		for i := range later {
-			noError(t, c.members[i].store.Flush())
+			noError(t, c.members[i].Store.Flush())
 			dirs = append(dirs, t.TempDir())
 			copyDir(t, c.cfgs[i].DataDir, dirs[i])
 		}
@@ -102,7 +102,7 @@ func TestCopyOfRunningMemberDoesNotElectAStaleOne(t *testing.T) {
 			c.launch(t, 2)
 			NewWithT(t).Eventually(c.startRepairing(t, 0).result, time.Minute).Should(Receive(BeNil()))
 			time.Sleep(5 * time.Second)
-			NewWithT(t).Expect(c.members[2].node.Leader()).To(BeZero())
+			NewWithT(t).Expect(c.members[2].Node.Leader()).To(BeZero())
 			c.launch(t, 1)
 			expectServes(t, c.members[0], "b", "later")
 		})
@@ -114,7 +114,7 @@ func TestCopyOfRunningMemberDoesNotElectAStaleOne(t *testing.T) {
 func (c *trio) stopAfterALaterWrite(t *testing.T) (ends []int64, databases string) {
 	databases = t.TempDir()
 	for i, m := range c.members {
-		noError(t, m.store.Flush())
+		noError(t, m.Store.Flush())
 		copyFile(t, dbOf(c.cfgs[i]), filepath.Join(databases, c.cfgs[i].Name))
 		ends = append(ends, int64(uint32(m.dir.WAL.Position())))
 	}
@@ -158,7 +158,7 @@ func TestTruncatedWALsDoNotReplaceDamagedDatabases(t *testing.T) {
 			var ends []int64
 			var earlier []string
 			for i, m := range c.members {
-				noError(t, m.store.Flush())
+				noError(t, m.Store.Flush())
 				ends, earlier = append(ends, int64(uint32(m.dir.WAL.Position()))), append(earlier, t.TempDir())
 				copyDir(t, c.cfgs[i].WALPath(), earlier[i])
 			}

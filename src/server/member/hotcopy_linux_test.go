@@ -62,7 +62,7 @@ func TestCopyOfRunningMemberStarts(t *testing.T) {
 			w.Expect(datadir.Check(vfs.OS(), cfg)).To(HaveField("Repairable", BeNil()))
 			for i := range int64(2) {
 				m := startReady(t, cfg)
-				w.Expect(m.Revision()).To(Equal(revision + i))
+				w.Expect(m.Store.Revision()).To(Equal(revision + i))
 				m.put(t, "a", "3")
 				m.Stop()
 			}

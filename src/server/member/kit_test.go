@@ -24,6 +24,8 @@ import (
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/auth"
+	"quoin.dev/storage/state/membership"
 )
 
 const (
@@ -133,7 +135,7 @@ func (m *Member) put(t testing.TB, key, value string) {
 	defer cancel()
 	err := errs.ErrTimeoutLeaderFail
 	for errors.Is(err, errs.ErrTimeoutLeaderFail) && ctx.Err() == nil {
-		_, err = m.Propose(ctx, &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key), Value: []byte(value)}})
+		_, err = m.Proposer.Propose(ctx, &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key), Value: []byte(value)}})
 	}
 	if err != nil {
 		t.Fatalf("put %s: %v", key, err)
@@ -145,7 +147,7 @@ func (m *Member) tryPut(t testing.TB, key string, timeout time.Duration) int64 {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	result, err := m.Propose(ctx, &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key)}})
+	result, err := m.Proposer.Propose(ctx, &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key)}})
 	for _, late := range []error{context.DeadlineExceeded, errs.ErrTimeout, errs.ErrTimeoutLeaderFail, errs.ErrTimeoutConnectionLost} {
 		if errors.Is(err, late) {
 			return 0
@@ -160,7 +162,7 @@ func (m *Member) tryPut(t testing.TB, key string, timeout time.Duration) int64 {
 // get reads a key from the local store. It returns "" for a missing key.
 func (m *Member) get(t testing.TB, key string) (value string) {
 	t.Helper()
-	err := m.View(func(s *apply.State) error {
+	err := m.Store.View(func(s *apply.State) error {
 		_, err := s.KV.Range(context.Background(), []byte(key), nil, mvcc.RangeOptions{}, func(kv []byte) error {
 			value = string(mvcc.Value(kv))
 			return nil
@@ -177,7 +179,7 @@ func (m *Member) get(t testing.TB, key string) (value string) {
 func (m *Member) hash(t testing.TB) mvcc.HashKV {
 	t.Helper()
 	var h mvcc.HashKV
-	if err := m.View(func(s *apply.State) (err error) {
+	if err := m.Store.View(func(s *apply.State) (err error) {
 		h, err = s.KV.HashKV(0)
 		return err
 	}); err != nil {
@@ -201,14 +203,19 @@ func hashJSON(h mvcc.HashKV) string {
 	return fmt.Sprintf(`{"header":{"revision":%d},"hash":%d,"compact_revision":%d,"hash_revision":%d}`, h.Revision, h.Hash, h.CompactRevision, h.HashRevision)
 }
 
-func (m *Member) lastSnapshot() uint64 { return m.snapshots.Status().LastIndex }
+// promote makes a learner a voter, as root.
+func (m *Member) promote(ctx context.Context, id uint64) ([]membership.Member, error) {
+	return m.Reconfig.Promote(ctx, auth.Credentials{CommonName: auth.Root}, id)
+}
+
+func (m *Member) lastSnapshot() uint64 { return m.Snapshots.Status().LastIndex }
 
 func (m *Member) backend() *backend.Backend {
-	_, b := m.store.Current()
+	_, b := m.Store.Current()
 	return b
 }
 
-func (m *Member) takingSnapshot() bool { return m.snapshots.Status().Taking }
+func (m *Member) takingSnapshot() bool { return m.Snapshots.Status().Taking }
 
 func noError(t testing.TB, err error) {
 	t.Helper()

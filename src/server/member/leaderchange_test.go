@@ -19,7 +19,7 @@ func (m *Member) putAsync(t *testing.T, key string) <-chan error {
 	end := make(chan error, 1)
 	ctx := soonCtx(t)
 	go func() {
-		_, err := m.Propose(ctx, &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key), Value: []byte("x")}})
+		_, err := m.Proposer.Propose(ctx, &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key), Value: []byte("x")}})
 		end <- err
 	}()
 	return end
@@ -29,7 +29,7 @@ func (m *Member) putAsync(t *testing.T, key string) <-chan error {
 func (m *Member) version(t *testing.T, key string) int64 {
 	t.Helper()
 	var kv mvccpb.KeyValue
-	err := m.View(func(s *apply.State) error {
+	err := m.Store.View(func(s *apply.State) error {
 		_, err := s.KV.Range(context.Background(), []byte(key), nil, mvcc.RangeOptions{}, kv.UnmarshalVT)
 		return err
 	})

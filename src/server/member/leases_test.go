@@ -24,7 +24,7 @@ func (m *Member) grant(t testing.TB, id, ttl int64, key string) {
 	if _, err := m.LeaseGrant(t.Context(), auth.Identity{}, &pb.LeaseGrantRequest{ID: id, TTL: ttl}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := m.Propose(t.Context(), &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key), Value: []byte("1"), Lease: id}}); err != nil {
+	if _, err := m.Proposer.Propose(t.Context(), &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key), Value: []byte("1"), Lease: id}}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -37,11 +37,11 @@ func TestLeasesExpire(t *testing.T) {
 		m.grant(t, 2, 1000, "long")
 		w.Eventually(func() string { return m.get(t, "short") }, soon).Should(BeEmpty())
 		w.Expect(m.get(t, "long")).To(Equal("1"))
-		_, err := m.LeaseRenew(t.Context(), 1)
+		_, err := m.Leases.Renew(t.Context(), 1)
 		w.Expect(err).To(MatchError(lease.ErrNotFound))
-		_, err = m.LeaseTimeToLive(t.Context(), &pb.LeaseTimeToLiveRequest{ID: 1})
+		_, err = m.Leases.TimeToLive(t.Context(), &pb.LeaseTimeToLiveRequest{ID: 1})
 		w.Expect(err).To(MatchError(lease.ErrNotFound))
-		r, err := m.LeaseTimeToLive(t.Context(), &pb.LeaseTimeToLiveRequest{ID: 2, Keys: true})
+		r, err := m.Leases.TimeToLive(t.Context(), &pb.LeaseTimeToLiveRequest{ID: 2, Keys: true})
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Expect(r.GrantedTTL).To(BeEquivalentTo(1000))
 		w.Expect(r.TTL).To(BeNumerically("~", 995, 2))
@@ -58,19 +58,19 @@ func TestLeasesThroughAFollower(t *testing.T) {
 		follower := c.members[(c.awaitLeader(t)+1)%3]
 		follower.grant(t, -5, 6, "kept") // a client may choose a negative id (etcd#14239)
 		for until := time.Now().Add(7 * time.Second); time.Now().Before(until); time.Sleep(100 * time.Millisecond) {
-			ttl, err := follower.LeaseRenew(t.Context(), -5)
+			ttl, err := follower.Leases.Renew(t.Context(), -5)
 			w.Expect(err).NotTo(HaveOccurred())
 			w.Expect(ttl).To(BeEquivalentTo(6))
 		}
 		w.Expect(follower.get(t, "kept")).To(Equal("1"))
-		r, err := follower.LeaseTimeToLive(t.Context(), &pb.LeaseTimeToLiveRequest{ID: -5, Keys: true})
+		r, err := follower.Leases.TimeToLive(t.Context(), &pb.LeaseTimeToLiveRequest{ID: -5, Keys: true})
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Expect(r.Keys).To(HaveLen(1))
-		_, err = follower.LeaseRevoke(t.Context(), auth.Identity{}, &pb.LeaseRevokeRequest{ID: -5})
+		_, err = follower.ProposeFor(t.Context(), auth.Identity{}, &pb.InternalRaftRequest{LeaseRevoke: &pb.LeaseRevokeRequest{ID: -5}})
 		w.Expect(err).NotTo(HaveOccurred())
 		// etcd#20615: no member renews a revoked lease.
 		for _, m := range c.members {
-			_, err := m.LeaseRenew(t.Context(), -5)
+			_, err := m.Leases.Renew(t.Context(), -5)
 			w.Expect(err).To(MatchError(lease.ErrNotFound))
 		}
 	})
@@ -86,14 +86,14 @@ func TestLeasesOutliveTheirLeader(t *testing.T) {
 		m := c.members[leader]
 		m.grant(t, 1, 100, "whole")
 		m.grant(t, 2, 1000, "part")
-		_, err := m.Propose(t.Context(), &pb.InternalRaftRequest{LeaseCheckpoint: &pb.LeaseCheckpointRequest{
+		_, err := m.Proposer.Propose(t.Context(), &pb.InternalRaftRequest{LeaseCheckpoint: &pb.LeaseCheckpointRequest{
 			Checkpoints: []*pb.LeaseCheckpoint{{ID: 2, Remaining_TTL: 50}},
 		}})
 		w.Expect(err).NotTo(HaveOccurred())
 		c.stop(leader)
 		other := c.members[(leader+1)%3]
 		left := func(id int64) int64 {
-			r, err := other.LeaseTimeToLive(t.Context(), &pb.LeaseTimeToLiveRequest{ID: id})
+			r, err := other.Leases.TimeToLive(t.Context(), &pb.LeaseTimeToLiveRequest{ID: id})
 			w.Expect(err).NotTo(HaveOccurred())
 			return r.TTL
 		}
@@ -101,11 +101,11 @@ func TestLeasesOutliveTheirLeader(t *testing.T) {
 		w.Expect(left(2)).To(BeNumerically("<=", 51))
 
 		// A renewal restores the full TTL, and clears the checkpoint.
-		ttl, err := other.LeaseRenew(t.Context(), 2)
+		ttl, err := other.Leases.Renew(t.Context(), 2)
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Expect(ttl).To(BeEquivalentTo(1000))
 		w.Expect(other.ReadIndex(t.Context())).To(Succeed())
-		leases, _, err := other.Leases()
+		leases, _, err := other.Leases.List()
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Expect(leases).To(ContainElement(lease.Lease{ID: 2, TTL: 1000}))
 	})
@@ -119,11 +119,11 @@ func TestRevocationFromAnotherTermIsDropped(t *testing.T) {
 		c.start(t, 0, 1, 2)
 		leader := c.members[c.awaitLeader(t)]
 		leader.grant(t, 1, 1000, "kept")
-		term := leader.node.Term()
+		term := leader.Node.Term()
 		revoke := func(m *Member, term uint64) error {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
-			_, err := m.proposer.ProposeIn(ctx, term, auth.Identity{}, &pb.InternalRaftRequest{LeaseRevoke: &pb.LeaseRevokeRequest{ID: 1}})
+			_, err := m.Proposer.ProposeIn(ctx, term, auth.Identity{}, &pb.InternalRaftRequest{LeaseRevoke: &pb.LeaseRevokeRequest{ID: 1}})
 			return err
 		}
 		for _, m := range c.members {
@@ -133,7 +133,7 @@ func TestRevocationFromAnotherTermIsDropped(t *testing.T) {
 			}
 		}
 		w.Expect(leader.get(t, "kept")).To(Equal("1"))
-		w.Expect(leader.node.Term()).To(Equal(term), "the test needs a leader that stays")
+		w.Expect(leader.Node.Term()).To(Equal(term), "the test needs a leader that stays")
 		w.Expect(revoke(leader, term)).To(Succeed())
 		w.Expect(leader.get(t, "kept")).To(BeEmpty())
 	})
@@ -158,7 +158,7 @@ func TestManyLeasesExpireTogether(t *testing.T) {
 		all.Wait()
 		w.Eventually(func() int {
 			m.put(t, "written", "meanwhile")
-			left, _, err := m.Leases()
+			left, _, err := m.Leases.List()
 			w.Expect(err).NotTo(HaveOccurred())
 			return len(left)
 		}, 2*soon, "10ms").Should(BeZero())

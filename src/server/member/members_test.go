@@ -17,6 +17,7 @@ import (
 	"quoin.dev/server/config"
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/consensus/leadership"
+	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/storage/schema"
 	"quoin.dev/storage/state/membership"
 )
@@ -63,7 +64,7 @@ func reportsClusterVersion(t testing.TB, m membership.Member) bool {
 		return false
 	}
 	defer response.Body.Close()
-	var v Versions
+	var v peerhttp.Versions
 	return json.NewDecoder(response.Body).Decode(&v) == nil && v.Cluster != "not_decided"
 }
 
@@ -76,13 +77,13 @@ func expectSameMembers(t testing.TB, members ...*Member) {
 	w := NewWithT(t)
 	w.Eventually(func() bool {
 		for _, m := range members {
-			if !reflect.DeepEqual(m.Members(), members[0].Members()) || m.store.Applied.Load() != members[0].store.Applied.Load() {
+			if !reflect.DeepEqual(m.Topology.Members(), members[0].Topology.Members()) || m.Store.Applied.Load() != members[0].Store.Applied.Load() {
 				return false
 			}
 		}
 		return true
 	}, soon).Should(BeTrue())
-	want := members[0].Members()
+	want := members[0].Topology.Members()
 	for _, m := range members {
 		view := m.backend().View()
 		rows, err := schema.Members(view)
@@ -103,7 +104,7 @@ func expectSameMembers(t testing.TB, members ...*Member) {
 				voters[one.ID] = struct{}{}
 			}
 		}
-		raft := m.node.Status().Config
+		raft := m.Node.Status().Config
 		w.Expect(raft.Voters.IDs()).To(Equal(voters))
 		w.Expect(len(raft.Learners)).To(Equal(len(learners)))
 	}
@@ -117,45 +118,45 @@ func TestMemberLifecycle(t *testing.T) {
 		c.start(t, 0, 1, 2)
 		leader, follower := c.leaderAndFollower(t)
 		n := newNewcomer(t, "m3")
-		added, all, err := follower.AddMember(soonCtx(t), []string{n.url}, true)
+		added, all, err := follower.Reconfig.Add(soonCtx(t), []string{n.url}, true)
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Expect(all).To(HaveLen(4))
 		w.Expect(all).To(ContainElement(added))
 
-		_, err = follower.PromoteMember(soonCtx(t), added.ID)
+		_, err = follower.promote(soonCtx(t), added.ID)
 		w.Expect(err).To(MatchError(errs.ErrLearnerNotReady), "etcd#15096: it was never started")
 		n.start(t, all)
 		w.Eventually(n.Ready(), soon).Should(BeClosed())
-		w.Expect(n.ID()).To(Equal(added.ID))
+		w.Expect(n.ID).To(Equal(added.ID))
 		w.Expect(n.IsLearner()).To(BeTrue())
 		expectSameMembers(t, leader, follower, n.Member)
 
-		w.Eventually(func() error { _, err := follower.PromoteMember(soonCtx(t), added.ID); return err }, soon).Should(Succeed())
+		w.Eventually(func() error { _, err := follower.promote(soonCtx(t), added.ID); return err }, soon).Should(Succeed())
 		w.Eventually(n.IsLearner, soon).Should(BeFalse())
-		_, err = follower.PromoteMember(soonCtx(t), added.ID)
+		_, err = follower.promote(soonCtx(t), added.ID)
 		w.Expect(err).To(MatchError(membership.ErrNotLearner))
 		expectSameMembers(t, leader, follower, n.Member)
 
 		moved := n.alias(t, "127.0.0.1:1004")
-		all, err = n.UpdateMember(soonCtx(t), added.ID, []string{moved})
+		all, err = n.Reconfig.Update(soonCtx(t), added.ID, []string{moved})
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Expect(all).To(ContainElement(HaveField("PeerURLs", []string{moved})))
 		expectSameMembers(t, leader, follower, n.Member)
 		leader.put(t, "a", "1")
 
-		all, err = n.RemoveMember(soonCtx(t), added.ID)
+		all, err = n.Reconfig.Remove(soonCtx(t), added.ID)
 		w.Expect(err).NotTo(HaveOccurred(), "it responds before it stops")
 		w.Expect(all).To(HaveLen(3))
-		w.Eventually(n.Removed(), soon).Should(BeClosed())
+		w.Eventually(n.Links.Removed(), soon).Should(BeClosed())
 		n.Stop()
 		expectSameMembers(t, c.members[:]...)
-		_, err = follower.RemoveMember(soonCtx(t), added.ID)
+		_, err = follower.Reconfig.Remove(soonCtx(t), added.ID)
 		w.Expect(err).To(MatchError(membership.ErrIDRemoved))
-		_, err = follower.PromoteMember(soonCtx(t), added.ID)
+		_, err = follower.promote(soonCtx(t), added.ID)
 		w.Expect(err).To(MatchError(membership.ErrIDNotFound))
 
 		n.Member = startMember(t, n.cfg) // a restart does not undo the removal
-		w.Eventually(n.Removed(), soon).Should(BeClosed())
+		w.Eventually(n.Links.Removed(), soon).Should(BeClosed())
 	})
 }
 
@@ -168,28 +169,28 @@ func TestMembershipChangesSurviveRestarts(t *testing.T) {
 		leader, follower := c.leaderAndFollower(t)
 		n := newNewcomer(t, "m3")
 		n.cfg.Limits.MaxLearners = 2
-		voter, all, err := leader.AddMember(soonCtx(t), []string{n.url}, true)
+		voter, all, err := leader.Reconfig.Add(soonCtx(t), []string{n.url}, true)
 		w.Expect(err).NotTo(HaveOccurred())
 		n.start(t, all)
-		w.Eventually(func() error { _, err := follower.PromoteMember(soonCtx(t), voter.ID); return err }, soon).Should(Succeed())
-		learner, _, err := leader.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
+		w.Eventually(func() error { _, err := follower.promote(soonCtx(t), voter.ID); return err }, soon).Should(Succeed())
+		learner, _, err := leader.Reconfig.Add(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
 		w.Expect(err).NotTo(HaveOccurred())
-		_, err = leader.UpdateMember(soonCtx(t), learner.ID, []string{"http://127.0.0.1:3"})
+		_, err = leader.Reconfig.Update(soonCtx(t), learner.ID, []string{"http://127.0.0.1:3"})
 		w.Expect(err).NotTo(HaveOccurred())
-		gone, _, err := leader.AddMember(soonCtx(t), []string{"http://127.0.0.1:4"}, true)
+		gone, _, err := leader.Reconfig.Add(soonCtx(t), []string{"http://127.0.0.1:4"}, true)
 		w.Expect(err).NotTo(HaveOccurred())
-		_, err = leader.RemoveMember(soonCtx(t), gone.ID)
+		_, err = leader.Reconfig.Remove(soonCtx(t), gone.ID)
 		w.Expect(err).NotTo(HaveOccurred())
 		expectSameMembers(t, append(c.members[:], n.Member)...)
-		want := leader.Members()
+		want := leader.Topology.Members()
 
 		for i := range c.members {
 			c.stop(i)
 			c.start(t, i)
 			expectSameMembers(t, append(c.members[:], n.Member)...)
-			w.Expect(c.members[i].Members()).To(Equal(want))
-			w.Expect(c.members[i].store.Cluster().IsLearner(learner.ID)).To(BeTrue())
-			w.Expect(c.members[i].store.Cluster().Removed()).To(Equal([]uint64{gone.ID}))
+			w.Expect(c.members[i].Topology.Members()).To(Equal(want))
+			w.Expect(c.members[i].Store.Cluster().IsLearner(learner.ID)).To(BeTrue())
+			w.Expect(c.members[i].Store.Cluster().Removed()).To(Equal([]uint64{gone.ID}))
 		}
 	})
 }
@@ -200,10 +201,10 @@ func TestLastVoterCannotBeRemoved(t *testing.T) {
 		w := NewWithT(t)
 		cfg := singleConfig(t)
 		m := startReady(t, cfg)
-		_, err := m.RemoveMember(soonCtx(t), m.id)
+		_, err := m.Reconfig.Remove(soonCtx(t), m.ID)
 		w.Expect(err).To(MatchError(errs.ErrNotEnoughStarted))
 		withoutReconfigCheck(cfg)
-		_, err = m.RemoveMember(soonCtx(t), m.id)
+		_, err = m.Reconfig.Remove(soonCtx(t), m.ID)
 		w.Expect(err).To(MatchError(membership.ErrLastVoter))
 		m.put(t, "still", "here")
 	})
@@ -223,7 +224,7 @@ func TestLeaderIsRemovedWithoutAPause(t *testing.T) {
 				c.launch(t, i)
 			}
 			w.Eventually(func() <-chan struct{} { // avoids waiting for the election timeout
-				c.members[0].node.Campaign()
+				c.members[0].Node.Campaign()
 				return c.members[0].Ready()
 			}, soon, "500ms").Should(BeClosed())
 			leader, follower := c.leaderAndFollower(t)
@@ -231,13 +232,13 @@ func TestLeaderIsRemovedWithoutAPause(t *testing.T) {
 			if through != "itself" {
 				at = follower
 			}
-			left, err := at.RemoveMember(soonCtx(t), leader.id)
+			left, err := at.Reconfig.Remove(soonCtx(t), leader.ID)
 			w.Expect(err).NotTo(HaveOccurred())
 			w.Expect(left).To(HaveLen(2))
 			// A put that is forwarded to the departing leader may be lost.
 			w.Eventually(func() int64 { return follower.tryPut(t, "a", 3*time.Second) }, soon).ShouldNot(BeZero())
-			w.Eventually(leader.Removed(), soon).Should(BeClosed())
-			w.Expect(follower.node.Leader()).NotTo(Equal(leader.id))
+			w.Eventually(leader.Links.Removed(), soon).Should(BeClosed())
+			w.Expect(follower.Node.Leader()).NotTo(Equal(leader.ID))
 		})
 	}
 }
@@ -251,14 +252,14 @@ func TestConcurrentMembershipChanges(t *testing.T) {
 		results := make(chan error, 12)
 		for i := range 12 {
 			go func() {
-				_, _, err := c.members[i%3].AddMember(soonCtx(t), []string{"http://127.0.0.1:" + string(rune('0'+i%10)) + string(rune('0'+i/10))}, true)
+				_, _, err := c.members[i%3].Reconfig.Add(soonCtx(t), []string{"http://127.0.0.1:" + string(rune('0'+i%10)) + string(rune('0'+i/10))}, true)
 				results <- err
 			}()
 		}
 		for range 12 {
 			w.Expect(<-results).To(Succeed())
 		}
-		w.Eventually(c.members[0].Members, soon).Should(HaveLen(15))
+		w.Eventually(c.members[0].Topology.Members, soon).Should(HaveLen(15))
 		expectSameMembers(t, c.members[:]...)
 	})
 }
@@ -272,11 +273,11 @@ func TestMemberIsAddedAgainInTheSameSecond(t *testing.T) {
 		m := startReady(t, cfg)
 		seen := map[uint64]bool{}
 		for range 5 {
-			added, _, err := m.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
+			added, _, err := m.Reconfig.Add(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
 			w.Expect(err).NotTo(HaveOccurred())
 			w.Expect(seen[added.ID]).To(BeFalse())
 			seen[added.ID] = true
-			_, err = m.RemoveMember(soonCtx(t), added.ID)
+			_, err = m.Reconfig.Remove(soonCtx(t), added.ID)
 			w.Expect(err).NotTo(HaveOccurred())
 		}
 	})
@@ -288,22 +289,22 @@ func TestMoveLeader(t *testing.T) {
 		c := newTrio(t, withoutReconfigCheck)
 		c.start(t, 0, 1, 2)
 		leader, follower := c.leaderAndFollower(t)
-		w.Expect(follower.MoveLeader(soonCtx(t), leader.id)).To(MatchError(errs.ErrNotLeader))
-		learner, _, err := leader.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
+		w.Expect(follower.Leadership.Move(soonCtx(t), leader.ID)).To(MatchError(errs.ErrNotLeader))
+		learner, _, err := leader.Reconfig.Add(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
 		w.Expect(err).NotTo(HaveOccurred())
-		w.Expect(leader.MoveLeader(soonCtx(t), learner.ID)).To(MatchError(leadership.ErrBadTransferee))
-		w.Expect(leader.MoveLeader(soonCtx(t), 77)).To(MatchError(leadership.ErrBadTransferee))
-		w.Expect(leader.MoveLeader(soonCtx(t), leader.id)).To(Succeed())
-		term := leader.node.Term()
-		w.Expect(leader.MoveLeader(soonCtx(t), follower.id)).To(Succeed())
-		w.Expect(leader.node.Leader()).To(Equal(follower.id))
-		w.Expect(leader.node.Term()).To(Equal(term + 1))
-		w.Eventually(follower.node.Leader, soon).Should(Equal(follower.id))
+		w.Expect(leader.Leadership.Move(soonCtx(t), learner.ID)).To(MatchError(leadership.ErrBadTransferee))
+		w.Expect(leader.Leadership.Move(soonCtx(t), 77)).To(MatchError(leadership.ErrBadTransferee))
+		w.Expect(leader.Leadership.Move(soonCtx(t), leader.ID)).To(Succeed())
+		term := leader.Node.Term()
+		w.Expect(leader.Leadership.Move(soonCtx(t), follower.ID)).To(Succeed())
+		w.Expect(leader.Node.Leader()).To(Equal(follower.ID))
+		w.Expect(leader.Node.Term()).To(Equal(term + 1))
+		w.Eventually(follower.Node.Leader, soon).Should(Equal(follower.ID))
 
 		c.stop(c.indexOf(leader))
 		short, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 		defer cancel()
-		w.Expect(follower.MoveLeader(short, leader.id)).To(MatchError(leadership.ErrTransferTimeout))
+		w.Expect(follower.Leadership.Move(short, leader.ID)).To(MatchError(leadership.ErrTransferTimeout))
 		follower.put(t, "it", "still leads")
 	})
 }
@@ -315,7 +316,7 @@ func TestPromotionOverThePeerPort(t *testing.T) {
 		cfg := singleConfig(t)
 		withoutReconfigCheck(cfg)
 		m := startReady(t, cfg)
-		learner, _, err := m.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
+		learner, _, err := m.Reconfig.Add(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
 		w.Expect(err).NotTo(HaveOccurred())
 		for _, r := range []struct {
 			method, id, body string
@@ -324,7 +325,7 @@ func TestPromotionOverThePeerPort(t *testing.T) {
 			{"GET", "1", "Method Not Allowed\n", 405},
 			{"POST", "1", "membership: ID not found\n", 404},
 			{"POST", "abc", "member abc not found in cluster\n", 404},
-			{"POST", fmt.Sprint(m.id), "membership: can only promote a learner member\n", 412},
+			{"POST", fmt.Sprint(m.ID), "membership: can only promote a learner member\n", 412},
 			{"POST", fmt.Sprint(learner.ID), "etcdserver: can only promote a learner member which is in sync with leader\n", 412},
 		} {
 			response := httptest.NewRecorder()
@@ -335,7 +336,7 @@ func TestPromotionOverThePeerPort(t *testing.T) {
 				w.Expect(response.Header().Get("Allow")).To(Equal("POST"))
 				continue
 			}
-			w.Expect(response.Header().Get("X-Etcd-Cluster-ID")).To(Equal(membership.FormatID(m.clusterID)))
+			w.Expect(response.Header().Get("X-Etcd-Cluster-ID")).To(Equal(membership.FormatID(m.ClusterID)))
 		}
 	})
 }

@@ -50,7 +50,7 @@ func TestFollowerCatchesUpFromALogThatExceedsTheMemoryBudget(t *testing.T) {
 		c.start(t, behind)
 		w.Eventually(func() int { return len(c.members[behind].get(t, "key29")) }, soon).Should(Equal(300_000))
 		w.Expect(c.members[behind].hash(t)).To(Equal(c.members[leader].hash(t)))
-		c.members[leader].meter.Peers.Each(func(_ uint64, l *peer.Link) {
+		c.members[leader].Meter.Peers.Each(func(_ uint64, l *peer.Link) {
 			w.Expect(l.SnapshotsSent.Done.Load() + uint64(l.SnapshotsSent.UnderWay.Load())).To(BeZero())
 		})
 	})

@@ -31,7 +31,7 @@ func startMixed(t *testing.T, sees ...string) *trio {
 	c.start(t, 0, 1, 2)
 	for i, m := range c.members {
 		m.awaitVersion(t, "3.7.0")
-		noError(t, m.CompareFirst(t.Context()))
+		noError(t, m.Arbiter.CompareFirst(t.Context()))
 		m.mixed.Release = func(uint64) string { return sees[i] }
 	}
 	c.makeLeader(t, 1)
@@ -43,7 +43,7 @@ func startMixed(t *testing.T, sees ...string) *trio {
 func (m *Member) commitUnchecked(t *testing.T, r *pb.InternalRaftRequest) {
 	data, err := r.MarshalVT()
 	noError(t, err)
-	noError(t, m.node.Propose(raftnode.Proposal{Data: data}))
+	noError(t, m.Node.Propose(raftnode.Proposal{Data: data}))
 	noError(t, m.do(t, &pb.InternalRaftRequest{Alarm: &pb.AlarmRequest{}})) // follows it in the log
 }
 
@@ -63,7 +63,7 @@ var (
 
 // commitNestedPut commits an entry that fails during NOSPACE, except on a lax etcd.
 func (c *trio) commitNestedPut(t *testing.T) {
-	noError(t, c.members[1].raise(t.Context(), c.members[1].id, pb.AlarmType_NOSPACE))
+	noError(t, c.members[1].alarms.Raise(t.Context(), c.members[1].ID, pb.AlarmType_NOSPACE))
 	c.members[1].commitUnchecked(t, txnOf(nestedPut))
 }
 
@@ -95,7 +95,7 @@ func TestMemberThatWasDownAppliesWhatEtcdAllowed(t *testing.T) {
 		c.stop(0)
 		c.commitNestedPut(t)
 		c.start(t, 0)
-		noError(t, c.members[0].CompareFirst(soonCtx(t)))
+		noError(t, c.members[0].Arbiter.CompareFirst(soonCtx(t)))
 		noError(t, c.members[0].ReadIndex(t.Context()))
 		NewWithT(t).Expect(c.members[0].get(t, "k")).To(Equal("applied"))
 	})
@@ -106,7 +106,7 @@ func TestOwnProposalsGetEveryCheckAtAnOldVersion(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		m := startMixed(t, seesQuoin, seesQuoin, seesQuoin).members[1]
 		m.enableAuth(t)
-		_, err := m.Propose(t.Context(), txnOf(nestedPut))
+		_, err := m.Proposer.Propose(t.Context(), txnOf(nestedPut))
 		NewWithT(t).Expect(err).To(MatchError(auth.ErrUserEmpty))
 	})
 }
@@ -118,7 +118,7 @@ func TestAuthenticationEndsTheMixWithALaxRelease(t *testing.T) {
 			c := startMixed(t, sees, seesQuoin, seesQuoin)
 			c.members[1].enableAuth(t)
 			c.idle(t)
-			NewWithT(t).Expect(c.members[0].tracker.HasLeader()).To(Equal(follows))
+			NewWithT(t).Expect(c.members[0].LeaderTracker.HasLeader()).To(Equal(follows))
 		})
 	}
 }
@@ -126,7 +126,7 @@ func TestAuthenticationEndsTheMixWithALaxRelease(t *testing.T) {
 // stopContested stops the cluster as if an earlier release had contested an entry on some members.
 func (c *trio) stopContested(t *testing.T, contested ...int) {
 	for _, i := range contested {
-		c.members[i].fence.SetStanding(lineage.Standing{Contested: true})
+		c.members[i].Fence.SetStanding(lineage.Standing{Contested: true})
 	}
 	c.stopAll()
 }
@@ -145,7 +145,7 @@ func TestContestedMajorityDoesNotUndoAWriteOfEtcd(t *testing.T) {
 		c.stopContested(t, 0, 1)
 		c.start(t, 0, 1, 2)
 		expectRefusals()
-		w.Consistently(c.members[2].fence.Standing, 3*time.Minute, time.Second).Should(HaveField("Outvoted", false))
+		w.Consistently(c.members[2].Fence.Standing, 3*time.Minute, time.Second).Should(HaveField("Outvoted", false))
 
 		c.stopAll()
 		c.start(t, 0, 1)
@@ -170,11 +170,11 @@ func TestContestEndsWhenAllVotersAgree(t *testing.T) {
 		w, c := NewWithT(t), startMixed(t, seesQuoin, seesQuoin, seesQuoin)
 		c.stopContested(t, 0, 1)
 		c.start(t, 0, 1)
-		w.Consistently(c.members[0].fence.Standing, 3*time.Minute, time.Second).Should(HaveField("Contested", true))
+		w.Consistently(c.members[0].Fence.Standing, 3*time.Minute, time.Second).Should(HaveField("Contested", true))
 		noError(t, c.members[0].ReadIndex(t.Context()))
 		c.start(t, 2)
 		for _, m := range c.members {
-			w.Eventually(m.fence.Standing, 3*time.Minute, time.Second).Should(BeZero())
+			w.Eventually(m.Fence.Standing, 3*time.Minute, time.Second).Should(BeZero())
 		}
 	})
 }
@@ -185,7 +185,7 @@ func TestNewMemberHasWhatEtcdAllowed(t *testing.T) {
 		c.commitNestedPut(t)
 		c.idle(t)
 		m := c.addLearner(t, c.members[1]).Member
-		noError(t, m.CompareFirst(soonCtx(t)))
+		noError(t, m.Arbiter.CompareFirst(soonCtx(t)))
 		expectServes(t, m, "k", "applied")
 	})
 }
@@ -201,9 +201,9 @@ func TestOnlyTheChosenBranchKeepsATransactionOutOfTheLog(t *testing.T) {
 			return err
 		}
 		noError(t, propose())
-		index := m.store.Applied.Load()
+		index := m.Store.Applied.Load()
 		w.Expect(propose()).To(MatchError(mvcc.ErrFutureRevision))
-		w.Expect(m.store.Applied.Load()).To(Equal(index))
+		w.Expect(m.Store.Applied.Load()).To(Equal(index))
 		m.enableAuth(t)
 		w.Expect(propose()).To(MatchError(auth.ErrUserEmpty), "the error must not reveal the result of the comparison")
 	})

@@ -23,7 +23,7 @@ func awaitKnownStall(t *testing.T, frozen *Member, observers ...*Member) {
 	t.Helper()
 	observers[0].put(t, "k", "v")
 	for _, m := range observers {
-		NewWithT(t).Eventually(func() bool { return m.topology.Stalled(frozen.id) }, 5*time.Second).Should(BeTrue())
+		NewWithT(t).Eventually(func() bool { return m.Topology.Stalled(frozen.ID) }, 5*time.Second).Should(BeTrue())
 	}
 }
 
@@ -64,19 +64,19 @@ func TestMoveLeaderToAFrozenMember(t *testing.T) {
 		runSimulated(t, fmt.Sprint("through a follower: ", throughFollower), func(t *testing.T) {
 			w, c := NewWithT(t), newFreezer(t, 0, nil)
 			leader, frozen := c.leaderAndFollower(t)
-			asked, term := leader, leader.node.Term()
+			asked, term := leader, leader.Node.Term()
 			if throughFollower {
 				asked = c.third(leader, frozen)
 			}
 			thaw := c.freeze(t, frozen)
 			move := func(want error) func() {
-				return func() { w.Expect(asked.RequestMoveLeader(t.Context(), frozen.id)).To(MatchError(want)) }
+				return func() { w.Expect(asked.Leadership.RequestMove(t.Context(), frozen.ID)).To(MatchError(want)) }
 			}
-			w.Expect(longestPause(t, leader, move(leadership.ErrTransferTimeout))).To(BeNumerically("<", leader.ElectionTimeout()*12/10))
+			w.Expect(longestPause(t, leader, move(leadership.ErrTransferTimeout))).To(BeNumerically("<", leader.Config.Raft.ElectionTimeout*12/10))
 			w.Expect(longestPause(t, leader, move(leadership.ErrBadTransferee))).To(BeNumerically("<", 100*time.Millisecond), "the stall is known by now")
-			w.Expect(leader.node.Term()).To(Equal(term))
+			w.Expect(leader.Node.Term()).To(Equal(term))
 			thaw()
-			w.Eventually(func() error { return asked.RequestMoveLeader(t.Context(), frozen.id) }, soon).Should(Succeed())
+			w.Eventually(func() error { return asked.Leadership.RequestMove(t.Context(), frozen.ID) }, soon).Should(Succeed())
 		})
 	}
 }
@@ -85,11 +85,11 @@ func TestMoveLeaderToAMemberThatIgnoresIt(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w, c := NewWithT(t), newFreezer(t, 0, nil)
 		leader, target := c.leaderAndFollower(t)
-		leader.leadership.Append = func(context.Context) error { c.isolate(c.indexOf(target)); return nil } // with the whole log
+		leader.Leadership.Append = func(context.Context) error { c.isolate(c.indexOf(target)); return nil } // with the whole log
 		pause := longestPause(t, leader, func() {
-			w.Expect(leader.MoveLeader(t.Context(), target.id)).To(MatchError(leadership.ErrTransferTimeout))
+			w.Expect(leader.Leadership.Move(t.Context(), target.ID)).To(MatchError(leadership.ErrTransferTimeout))
 		})
-		w.Expect(pause).To(BeNumerically("<", leader.ElectionTimeout()*12/10))
+		w.Expect(pause).To(BeNumerically("<", leader.Config.Raft.ElectionTimeout*12/10))
 	})
 }
 
@@ -99,12 +99,12 @@ func TestMoveLeaderToADistantMemberUnderLoad(t *testing.T) {
 		runSimulated(t, roundTrip.String(), func(t *testing.T) {
 			w, c := NewWithT(t), newFreezer(t, 0, nil)
 			leader, target := c.leaderAndFollower(t)
-			term := leader.node.Term()
+			term := leader.Node.Term()
 			c.network.Delay(roundTrip / 2)
 			defer repeat(t, func(int) { leader.tryPut(t, "k", 50*time.Millisecond) })()
 			time.Sleep(never)
-			w.Expect(leader.MoveLeader(t.Context(), target.id)).To(Succeed())
-			w.Expect(leader.node.Term()).To(Equal(term + 1))
+			w.Expect(leader.Leadership.Move(t.Context(), target.ID)).To(Succeed())
+			w.Expect(leader.Node.Term()).To(Equal(term + 1))
 		})
 	}
 }
@@ -141,14 +141,14 @@ func TestFrozenMemberDoesNotCountInAMembershipChange(t *testing.T) {
 			time.Sleep(2 * never) // the connections count as steady
 			for _, through := range c.members {
 				for _, healthy := range []*Member{one, other} {
-					_, err := through.RemoveMember(soonCtx(t), healthy.id)
+					_, err := through.Reconfig.Remove(soonCtx(t), healthy.ID)
 					w.Expect(err).To(MatchError(reconfig.ErrUnhealthy))
 				}
-				_, _, err := through.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, false)
+				_, _, err := through.Reconfig.Add(soonCtx(t), []string{"http://127.0.0.1:2"}, false)
 				w.Expect(err).To(MatchError(reconfig.ErrUnhealthy))
-				w.Expect(through.QuorumStalled()).To(BeFalse())
+				w.Expect(through.Topology.QuorumStalled()).To(BeFalse())
 			}
-			_, err := one.RemoveMember(soonCtx(t), frozen.id)
+			_, err := one.Reconfig.Remove(soonCtx(t), frozen.ID)
 			noError(t, err)
 			one.put(t, "k", "v")
 		})
@@ -162,10 +162,10 @@ func TestQuorumStalled(t *testing.T) {
 		thaw := c.freeze(t, frozen)
 		awaitKnownStall(t, frozen, leader)
 		c.stop(c.indexOf(c.third(leader, frozen)))
-		w.Eventually(leader.QuorumStalled, soon).Should(BeTrue())
-		w.Consistently(leader.QuorumStalled, 20*time.Second, time.Second).Should(BeTrue())
+		w.Eventually(leader.Topology.QuorumStalled, soon).Should(BeTrue())
+		w.Consistently(leader.Topology.QuorumStalled, 20*time.Second, time.Second).Should(BeTrue())
 		thaw()
-		w.Eventually(leader.QuorumStalled, soon).Should(BeFalse())
+		w.Eventually(leader.Topology.QuorumStalled, soon).Should(BeFalse())
 	})
 }
 
@@ -174,10 +174,10 @@ func TestFrozenLearnerIsNotPromoted(t *testing.T) {
 		w, c := NewWithT(t), newFreezer(t, 0, withoutReconfigCheck)
 		leader, old := c.leaderAndFollower(t)
 		i := c.indexOf(old)
-		_, err := leader.RemoveMember(soonCtx(t), old.id)
+		_, err := leader.Reconfig.Remove(soonCtx(t), old.ID)
 		noError(t, err)
 		c.stop(i)
-		learner, _, err := leader.AddMember(soonCtx(t), []string{c.ports[i].url}, true)
+		learner, _, err := leader.Reconfig.Add(soonCtx(t), []string{c.ports[i].url}, true)
 		noError(t, err)
 		c.cfgs[i].DataDir, c.cfgs[i].Cluster.InitialClusterState = t.TempDir(), "existing"
 		c.launch(t, i)
@@ -187,7 +187,7 @@ func TestFrozenLearnerIsNotPromoted(t *testing.T) {
 		thaw := c.freeze(t, c.members[i])
 		awaitKnownStall(t, c.members[i], leader)
 		promote := func() error {
-			_, err := leader.reconfig.PromoteLocal(soonCtx(t), learner.ID)
+			_, err := leader.Reconfig.PromoteLocal(soonCtx(t), learner.ID)
 			return err
 		}
 		w.Expect(promote()).To(MatchError(errs.ErrLearnerNotReady))

@@ -31,7 +31,7 @@ func TestClusterIsRebuiltInPlace(t *testing.T) {
 		c.replace(t, 0, "new")
 		first := c.members[0]
 		waits := And(HaveLen(1), ContainElement(MatchError(And(HavePrefix(errs.ErrOtherCluster.Error()), ContainSubstring(c.ports[1].url), ContainSubstring(c.ports[2].url)))))
-		reasons := func() []error { list, _ := c.members[0].Health(); return list }
+		reasons := func() []error { list, _ := c.members[0].Health.Reasons(); return list }
 		w.Eventually(reasons, soon).Should(waits)
 		old.put(t, "while", "one is replaced")
 		w.Expect(first.Ready()).NotTo(BeClosed())
@@ -45,12 +45,12 @@ func TestClusterIsRebuiltInPlace(t *testing.T) {
 		c.replace(t, 1, "new")
 		for _, m := range c.members[:2] {
 			w.Eventually(m.Ready(), soon).Should(BeClosed())
-			w.Eventually(func() []error { list, _ := m.Health(); return list }, soon).Should(BeEmpty())
+			w.Eventually(func() []error { list, _ := m.Health.Reasons(); return list }, soon).Should(BeEmpty())
 			w.Eventually(m.NotFounded, soon).Should(Succeed())
 		}
 		c.members[0].put(t, "in", "the new one")
 		w.Expect(old.get(t, "in")).To(Equal("the old one"))
-		w.Expect(old.Removed()).NotTo(BeClosed())
+		w.Expect(old.Links.Removed()).NotTo(BeClosed())
 
 		// A restarted member of the new cluster may reach only the member of the old one.
 		c.stop(0)

@@ -28,13 +28,13 @@ func (c *trio) expectSelfRepair(t *testing.T, i, like int) {
 	c.stop(i)
 	repair := c.startRepairing(t, i)
 	noError(t, repair.wait(t))
-	noError(t, c.members[i].CompareFirst(soonCtx(t)))
+	noError(t, c.members[i].Arbiter.CompareFirst(soonCtx(t)))
 	noError(t, c.members[i].ReadIndex(t.Context()))
 	w.Expect(c.members[i].hash(t)).To(Equal(c.members[like].hash(t)))
 	w.Expect(repair.Status().Found).To(Equal(map[damage.Kind]uint64{damage.Outvoted: 1}))
 	w.Expect(setAside(c.cfgs[i], "db")).To(HaveLen(1))
 	w.Expect(setAside(c.cfgs[i], "*.wal")).NotTo(BeEmpty())
-	w.Expect(c.members[i].fence.Standing()).To(BeZero())
+	w.Expect(c.members[i].Fence.Standing()).To(BeZero())
 }
 
 // divergedTrio returns a cluster in which member 0 has a wrong value, and does not know it yet.
@@ -55,7 +55,7 @@ func TestOutvotedMemberRepairsItself(t *testing.T) {
 			c.stop(0)
 			c.start(t, 0)
 		},
-		"peer": func(t *testing.T, c *trio) { noError(t, c.members[1].raiseCorrupt(t.Context(), c.members[0].id)) },
+		"peer": func(t *testing.T, c *trio) { noError(t, c.members[1].Arbiter.Alarm(t.Context(), c.members[0].ID)) },
 	} {
 		for leader := range 2 {
 			runSimulated(t, fmt.Sprint(name, " with leader ", leader), func(t *testing.T) {
@@ -63,7 +63,7 @@ func TestOutvotedMemberRepairsItself(t *testing.T) {
 				notice(t, c)
 				c.expectSelfRepair(t, 0, 1)
 				expectServes(t, c.members[0], "k", "value-is-right")
-				noError(t, c.members[1].raiseCorrupt(t.Context(), c.members[0].id)) // a finding from before the repair
+				noError(t, c.members[1].Arbiter.Alarm(t.Context(), c.members[0].ID)) // a finding from before the repair
 				NewWithT(t).Expect(c.members[1].Alarms()).To(BeEmpty())
 			})
 		}
@@ -100,16 +100,16 @@ func TestOutvotedMemberThatCannotRepairItselfAbstains(t *testing.T) {
 			w, c := NewWithT(t), divergedTrio(t, 1, adapt)
 			leader := c.members[1]
 			leader.compact(t, 3)
-			w.Eventually(c.members[0].fence.Standing, soon).Should(HaveField("Outvoted", true))
+			w.Eventually(c.members[0].Fence.Standing, soon).Should(HaveField("Outvoted", true))
 
 			c.stop(2)
 			leader.put(t, "its vote", "still counts")
 			leader.compact(t, 4)
 			w.Consistently(leader.Alarms, 3*time.Minute, time.Second).Should(BeEmpty())
 			c.start(t, 2)
-			noError(t, c.members[2].CompareFirst(soonCtx(t)))
+			noError(t, c.members[2].Arbiter.CompareFirst(soonCtx(t)))
 
-			noError(t, leader.raise(t.Context(), c.members[0].id, pb.AlarmType_CORRUPT))
+			noError(t, leader.alarms.Raise(t.Context(), c.members[0].ID, pb.AlarmType_CORRUPT))
 			c.members[0].disarm(t, pb.AlarmType_CORRUPT)
 			w.Expect(c.members[0].ServesKeys()).To(MatchError(errs.ErrDiffers))
 			c.stop(0)
@@ -124,11 +124,11 @@ func TestSuspicionWithoutAMajorityDiscardsNothing(t *testing.T) {
 		w, c := NewWithT(t), divergedTrio(t, 1, nil)
 		m := c.members[1]
 		c.stop(2)
-		m.suspect()
+		m.Arbiter.Differs()
 		w.Consistently(m.ServesKeys, time.Minute, time.Second).Should(MatchError(errs.ErrDiffers))
 		c.start(t, 2)
 		w.Eventually(m.ServesKeys, soon).Should(Succeed())
-		w.Expect(m.fence.Standing()).To(BeZero())
+		w.Expect(m.Fence.Standing()).To(BeZero())
 	})
 }
 
@@ -138,8 +138,8 @@ func TestSuspicionDuringASnapshotEnds(t *testing.T) {
 		m := c.members[1]
 		c.stop(0)
 		c.stop(2)
-		m.suspect()
-		m.onInstalled()
+		m.Arbiter.Differs()
+		m.applier.Installed()
 		c.start(t, 2)
 		NewWithT(t).Eventually(m.ServesKeys, soon).Should(Succeed())
 	})
@@ -185,7 +185,7 @@ func TestOnlyCorrectCopyIsKeptAside(t *testing.T) {
 			}
 			c.expectSelfRepair(t, 0, 1)
 			expectAside(t, c.cfgs[0], "value-is-right")
-			w.Expect(c.members[0].repairs.Status().Unacknowledged).To(HaveLen(1), "for the alert")
+			w.Expect(c.members[0].Repairs.Tracker.Status().Unacknowledged).To(HaveLen(1), "for the alert")
 		})
 	}
 }
@@ -194,19 +194,19 @@ func TestMembersThatAreWrongInDifferentWaysKeepTheirData(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w, c := NewWithT(t), divergedTrio(t, 2, nil)
 		m := c.members[1]
-		m.store.LockApply()
+		m.Store.LockApply()
 		grant := &pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 7, TTL: 1 << 20}}
-		noError(t, m.View(func(s *apply.State) error { return s.Apply(grant, 0, false).Err }))
-		m.store.UnlockApply()
+		noError(t, m.Store.View(func(s *apply.State) error { return s.Apply(grant, 0, false).Err }))
+		m.Store.UnlockApply()
 		noError(t, m.do(t, &pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 8, TTL: 1 << 20}})) // updates the checksum
 		for range 2 {
 			for _, wrong := range c.members[:2] {
-				wrong.suspect()
+				wrong.Arbiter.Differs()
 			}
 			time.Sleep(3 * time.Minute)
 			for _, wrong := range c.members[:2] {
 				w.Expect(wrong.ServesKeys()).To(MatchError(errs.ErrDiffers))
-				w.Expect(wrong.fence.Standing()).To(Equal(lineage.Standing{InDoubt: true}))
+				w.Expect(wrong.Fence.Standing()).To(Equal(lineage.Standing{InDoubt: true}))
 			}
 			c.members[2].put(t, "writes", "succeed")
 			expectServes(t, c.members[2], "k", "value-is-right")
@@ -222,9 +222,9 @@ func TestTieRaisesTheAlarmOnlyIfBothSidesServe(t *testing.T) {
 		runSimulated(t, fmt.Sprint("fenced ", fenced), func(t *testing.T) {
 			c := divergedTrio(t, 1, nil)
 			if c.stop(2); fenced {
-				c.members[0].suspect()
+				c.members[0].Arbiter.Differs()
 			}
-			noError(t, c.members[1].raiseCorrupt(t.Context(), 0))
+			noError(t, c.members[1].Arbiter.Alarm(t.Context(), 0))
 			NewWithT(t).Expect(c.members[1].Alarms()).To(HaveLen(alarms))
 		})
 	}
@@ -236,7 +236,7 @@ func TestExplicitInitialCheckExitsWithoutARepair(t *testing.T) {
 		for range 2 {
 			c.stop(0)
 			c.start(t, 0)
-			err := c.members[0].CompareFirst(soonCtx(t))
+			err := c.members[0].Arbiter.CompareFirst(soonCtx(t))
 			NewWithT(t).Expect(errors.Is(err, errs.ErrDiffers) && damage.As(err) == nil).To(BeTrue(), "%v", err)
 		}
 	})

@@ -33,7 +33,7 @@ func runWith(t *testing.T, cfg *config.Config, values ...string) string {
 	}
 	NewWithT(t).Eventually(m.takingSnapshot, soon).Should(BeFalse())
 	m.Stop()
-	return m.store.Path()
+	return m.Store.Path()
 }
 
 // restoredFrom restores a database with the IDs that every cluster of one has in these tests.
@@ -217,7 +217,7 @@ func TestLostSnapshotFileIsRecreated(t *testing.T) {
 			cfg := restoredFrom(t, runWith(t, singleConfig(t), "1")) // its log cannot be replayed from the start
 			m := startReady(t, cfg)
 			w.Eventually(m.lastSnapshot, soon).Should(BeNumerically(">", 1))
-			_, err := m.proposer.ChangeMembers(soonCtx(t), membership.AddChange(membership.Member{ID: 77, PeerURLs: m.Members()[0].PeerURLs}))
+			_, err := m.Proposer.ChangeMembers(soonCtx(t), membership.AddChange(membership.Member{ID: 77, PeerURLs: m.Topology.Members()[0].PeerURLs}))
 			w.Expect(err).To(MatchError(membership.ErrPeerURLExists), "a replay must not make it a voter")
 			m.put(t, "a", "2")
 			m.Stop()
@@ -229,7 +229,7 @@ func TestLostSnapshotFileIsRecreated(t *testing.T) {
 				w.Expect(datadir.Check(vfs.OS(), cfg)).To(HaveField("SnapshotLost", lost))
 				m = startReady(t, cfg)
 				w.Expect(m.get(t, "a")).To(Equal("2"))
-				w.Expect(m.node.Status().Config.Voters.IDs()).To(HaveLen(1))
+				w.Expect(m.Node.Status().Config.Voters.IDs()).To(HaveLen(1))
 				m.Stop()
 			}
 		})
@@ -240,8 +240,8 @@ func TestInterruptedInstallIsCompletedWithoutItsSnapshotFile(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		m, last := stoppedMember(t)
 		interruptInstall(t, m, last+100)
-		noError(t, os.Remove(filepath.Join(m.cfg.SnapDir(), fmt.Sprintf("%016x-%016x.snap", m.node.Term(), last+100))))
-		NewWithT(t).Expect(startReady(t, m.cfg).lastSnapshot()).To(Equal(last + 100))
+		noError(t, os.Remove(filepath.Join(m.Config.SnapDir(), fmt.Sprintf("%016x-%016x.snap", m.Node.Term(), last+100))))
+		NewWithT(t).Expect(startReady(t, m.Config).lastSnapshot()).To(Equal(last + 100))
 	})
 }
 
@@ -298,9 +298,9 @@ func TestSlowDeletionOfTheDirectoryIsNotDamage(t *testing.T) {
 		m := startReady(t, singleConfig(t))
 		m.stopper.Stop() // ends the member's own watch
 		m.stopper.Wait()
-		noError(t, os.Remove(m.store.Path()))
+		noError(t, os.Remove(m.Store.Path()))
 		var err error
-		m.dir.Watch(nil, func() { noError(t, os.RemoveAll(m.cfg.WALPath())) }, func(fatal error) { err = fatal })
+		m.dir.Watch(nil, func() { noError(t, os.RemoveAll(m.Config.WALPath())) }, func(fatal error) { err = fatal })
 		w.Expect(err).To(MatchError(ContainSubstring("changed while the member was running")))
 		w.Expect(damage.As(err)).To(BeNil())
 	})

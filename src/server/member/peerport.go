@@ -1,17 +1,20 @@
 package member
 
 import (
+	"io"
 	"net/http"
 	"sync/atomic"
 
 	"quoin.dev/server/internal/cluster/autocluster"
 	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/server/internal/safety/compare"
+	"quoin.dev/server/internal/safety/repair"
 )
 
 // PeerPort handles peer requests from before Start on. It responds with 503 until Attach, except to requests for Auto.
 type PeerPort struct {
 	// Auto is Options.Auto.
-	Auto    *AutoCluster
+	Auto    *autocluster.Agent
 	handler atomic.Pointer[http.Handler]
 }
 
@@ -31,4 +34,23 @@ func (p *PeerPort) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		(*handler).ServeHTTP(w, r)
 	}
+}
+
+// PeerHandler serves the peer port: raft traffic, the member list, versions, hashes and forwarded requests.
+func (m *Member) PeerHandler() http.Handler {
+	server := &peerhttp.Server{
+		ClusterID: m.ClusterID, RequestTimeout: m.Config.RequestTimeout(), Raft: m.transport.Handler(),
+		Lineage: m.Fence, Process: m.Fence.Process(), HoldsVersion: m.Config.Cluster.HoldVersion,
+		Cluster: m.Store.Cluster, Versions: m.ReportVersions, Downgrading: m.Versions.Downgrading,
+		HashKV: m.Arbiter.HashForPeer, RunningHashKV: m.Arbiter.RunningHashForPeer, State: m.Arbiter.DigestForPeer,
+		Promote: m.Reconfig.PromoteLocal, AuthorizePromotion: m.Reconfig.AuthorizePromotion,
+		Renew: m.Leases.RenewLocal, TimeToLive: m.Leases.TimeToLiveLocal, Space: m.space.Report,
+	}
+	mux := http.NewServeMux()
+	mux.Handle("/", server.Handler())
+	mux.Handle(http.MethodPost+" "+repair.PathPrefix, m.donor)
+	mux.HandleFunc(http.MethodPost+" "+compare.RecheckPath, m.Arbiter.ServeRecheck)
+	// Release 0.5.0 asks for checksums of log entries before it repairs outvoted data. It accepts that there are none.
+	mux.HandleFunc(http.MethodPost+" /quoin/entries", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "{}\n") })
+	return m.Readiness.Observe(mux)
 }

@@ -61,14 +61,14 @@ func TestFollowerForwardsCredentials(t *testing.T) {
 		leader.enableAuth(t)
 		_, root := follower.login(t, auth.Root)
 		_, user := follower.login(t, "u")
-		for credentials, want := range map[Credentials]error{
+		for credentials, want := range map[auth.Credentials]error{
 			{Token: root}:                        membership.ErrIDNotFound,
 			{CommonName: auth.Root}:              membership.ErrIDNotFound,
 			{Token: user, CommonName: auth.Root}: auth.ErrPermissionDenied,
 			{CommonName: "u"}:                    auth.ErrPermissionDenied,
 			{Token: "invalid.1"}:                 auth.ErrInvalidAuthToken,
 		} {
-			w.Expect(follower.PromoteMemberFor(soonCtx(t), credentials, 1)).Error().To(MatchError(want), "%+v", credentials)
+			w.Expect(follower.Reconfig.Promote(soonCtx(t), credentials, 1)).Error().To(MatchError(want), "%+v", credentials)
 		}
 	})
 }

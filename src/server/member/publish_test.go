@@ -21,7 +21,7 @@ func TestMemberIsReadyWhenItsSnapshotHasItsName(t *testing.T) {
 		leader := c.members[c.awaitLeader(t)]
 		late := (c.indexOf(leader) + 1) % 3
 		// A member that does not know the cluster version catches up before it publishes, and would wait for the withheld snapshot.
-		w.Eventually(c.members[late].proposer.Dialect.Settled, soon).Should(BeTrue())
+		w.Eventually(c.members[late].Proposer.Dialect.Settled, soon).Should(BeTrue())
 		c.stop(late)
 		for i := range 100 {
 			leader.put(t, "k", strconv.Itoa(i))
@@ -32,7 +32,7 @@ func TestMemberIsReadyWhenItsSnapshotHasItsName(t *testing.T) {
 		c.cfgs[late].Raft.ElectionTimeout = time.Minute // makes the request timeout longer than the wait below
 		m := startMember(t, c.cfgs[late])
 		front := http.HandlerFunc(func(response http.ResponseWriter, r *http.Request) {
-			if known, _ := leader.store.Cluster().Member(m.id); r.URL.Path == "/raft/snapshot" && known.Name != "renamed" {
+			if known, _ := leader.Store.Cluster().Member(m.ID); r.URL.Path == "/raft/snapshot" && known.Name != "renamed" {
 				http.Error(response, "not before the name is published", http.StatusServiceUnavailable)
 				return
 			}

@@ -18,7 +18,7 @@ import (
 // do proposes a request, and returns its error.
 func (m *Member) do(t testing.TB, r *pb.InternalRaftRequest) error {
 	t.Helper()
-	_, err := m.Propose(t.Context(), r)
+	_, err := m.Proposer.Propose(t.Context(), r)
 	return err
 }
 
@@ -36,7 +36,7 @@ func (m *Member) alarmNames(t testing.TB) (list []string) {
 
 func (m *Member) disarm(t testing.TB, a pb.AlarmType) {
 	t.Helper()
-	r := &pb.AlarmRequest{Action: pb.AlarmRequest_DEACTIVATE, MemberID: m.id, Alarm: a}
+	r := &pb.AlarmRequest{Action: pb.AlarmRequest_DEACTIVATE, MemberID: m.ID, Alarm: a}
 	if err := m.do(t, &pb.InternalRaftRequest{Alarm: r}); err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +57,7 @@ func TestFullDatabaseRejectsGrowth(t *testing.T) {
 		}
 		w.Expect(err).To(MatchError(apply.ErrNoSpace))
 		w.Expect(n).To(BeNumerically(">", 10), "the first puts fit")
-		full := fmt.Sprintf("%x NOSPACE", m.id)
+		full := fmt.Sprintf("%x NOSPACE", m.ID)
 		w.Eventually(func() []string { return m.alarmNames(t) }, soon).Should(Equal([]string{full}))
 
 		check := func() {
@@ -124,7 +124,7 @@ func TestSmallestQuotaStopsTheCluster(t *testing.T) {
 		c.stop(2)
 		c.awaitLeader(t)
 		w.Expect(c.members[1].do(t, putOf("large", smallQuota))).To(Succeed())
-		full := []string{fmt.Sprintf("%x NOSPACE", c.members[0].id)}
+		full := []string{fmt.Sprintf("%x NOSPACE", c.members[0].ID)}
 		w.Eventually(func() []string { return c.members[1].alarmNames(t) }, soon).Should(Equal(full))
 		for range 50 {
 			w.Expect(c.members[1].do(t, putOf("small", 1))).To(MatchError(apply.ErrNoSpace))

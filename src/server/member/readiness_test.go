@@ -12,7 +12,7 @@ import (
 // supervise returns whether the member has reported that it has started.
 func supervise(t *testing.T, m *Member) func() bool {
 	var reported atomic.Bool
-	go m.Supervise(t.Context(), func(started bool, _ string) { reported.CompareAndSwap(false, started) })
+	go m.Readiness.Supervise(t.Context(), func(started bool, _ string) { reported.CompareAndSwap(false, started) })
 	return reported.Load
 }
 
@@ -71,10 +71,10 @@ func TestRestartedMemberThatNoPeerReachesHasNotStarted(t *testing.T) {
 			handler := c.ports[0].handler.Swap(nil)
 			c.start(t, 1, 2)
 			started := supervise(t, c.members[0])
-			w.Eventually(c.members[0].joined, soon).Should(BeTrue())
+			w.Eventually(c.members[0].Readiness.InCluster, soon).Should(BeTrue())
 			if pause == 0 {
 				w.Consistently(started, 3*never).Should(BeFalse())
-				w.Expect(c.members[0].leavesQuorum()).To(BeFalse(), "a failed start must not prolong the rolling restart")
+				w.Expect(c.members[0].Readiness.LeavesQuorum()).To(BeFalse(), "a failed start must not prolong the rolling restart")
 				c.ports[0].handler.Store(handler)
 			}
 			w.Eventually(started, soon).Should(BeTrue())

@@ -51,7 +51,7 @@ func TestStartReadsOnlyTheWALAfterItsSnapshotAndOnce(t *testing.T) {
 		w.Eventually(m.Ready(), soon).Should(BeClosed())
 		m.put(t, "old", strings.Repeat("v", segmentBytes))
 		m.put(t, "new", strings.Repeat("v", segmentBytes*9/10))
-		m.snapshots.Force()
+		m.Snapshots.Force()
 		m.put(t, "last", "v")
 		w.Eventually(m.lastSnapshot, soon).ShouldNot(BeZero())
 		m.Stop()

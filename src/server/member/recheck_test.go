@@ -8,6 +8,7 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/safety/compare"
 )
 
 // Only the leader runs the periodic comparison.
@@ -19,16 +20,16 @@ func TestAlarmIsForMembersThatKeepServing(t *testing.T) {
 		c.makeLeader(t, 1)
 		c.diverge(t, 0)
 		victim, leader, healthy := c.members[0], c.members[1], c.members[2]
-		noError(t, leader.raiseCorrupt(t.Context(), healthy.id))
+		noError(t, leader.Arbiter.Alarm(t.Context(), healthy.ID))
 		w.Expect(healthy.ServesKeys()).To(Succeed())
 
-		noError(t, leader.raiseCorrupt(t.Context(), victim.id))
+		noError(t, leader.Arbiter.Alarm(t.Context(), victim.ID))
 		w.Expect(victim.ServesKeys()).To(MatchError(errs.ErrDiffers))
 		w.Expect(leader.Alarms()).To(BeEmpty())
 
-		c.putProxyBefore(0, http.StatusNotFound, func(r *http.Request) bool { return r.URL.Path == recheckPath })
-		noError(t, leader.raiseCorrupt(t.Context(), victim.id))
-		noError(t, leader.raiseCorrupt(t.Context(), 0))
+		c.putProxyBefore(0, http.StatusNotFound, func(r *http.Request) bool { return r.URL.Path == compare.RecheckPath })
+		noError(t, leader.Arbiter.Alarm(t.Context(), victim.ID))
+		noError(t, leader.Arbiter.Alarm(t.Context(), 0))
 		w.Expect(leader.Alarms()).To(HaveLen(2))
 	})
 }

@@ -74,7 +74,7 @@ func TestForgetfulMemberRejoins(t *testing.T) {
 			w := NewWithT(t)
 			c := newTrio(t, nil)
 			c.start(t, 0, 1, 2)
-			id, rollBack := c.members[1].id, c.backUp(t, 1)
+			id, rollBack := c.members[1].ID, c.backUp(t, 1)
 			c.members[1].put(t, "a", "1")
 			switch how {
 			case "emptied":
@@ -89,7 +89,7 @@ func TestForgetfulMemberRejoins(t *testing.T) {
 			}
 			c.launch(t, 1)
 			expectServes(t, c.members[1], "a", "1")
-			w.Expect(c.members[1].id).To(Equal(id))
+			w.Expect(c.members[1].ID).To(Equal(id))
 
 			c.stop(0)
 			c.members[1].put(t, "needs", "its vote")
@@ -109,7 +109,7 @@ func TestForgetfulMemberDoesNotElectAStaleOne(t *testing.T) {
 			c := newTrio(t, nil)
 			c.start(t, 0, 1, 2)
 			forget := c.backUp(t, 1)
-			w.Eventually(c.members[2].activeSince, soon).WithArguments(c.members[1].id).ShouldNot(BeZero(), "it has met the new process")
+			w.Eventually(c.members[2].Topology.ActiveSince, soon).WithArguments(c.members[1].ID).ShouldNot(BeZero(), "it has met the new process")
 			c.stop(2)
 			c.members[0].put(t, "acknowledged", "yes")
 			if forget(); how == "emptied" {
@@ -121,8 +121,8 @@ func TestForgetfulMemberDoesNotElectAStaleOne(t *testing.T) {
 			c.launch(t, 2)
 			w.Eventually(c.members[1].NotFounded, soon).Should(MatchError(And(HavePrefix(errs.ErrRejoining.Error()), ContainSubstring("--force-new-cluster"))))
 			w.Eventually(func() []error { return c.members[2].Status().PeerProblems }, soon).Should(HaveLen(1))
-			w.Expect(c.members[1].OpenDatabase()).Error().To(MatchError(errs.ErrRejoining))
-			w.Consistently(c.members[2].node.Leader, 3*c.cfgs[2].Raft.ElectionTimeout).Should(BeZero())
+			w.Expect(c.members[1].Snapshots.OpenDatabase()).Error().To(MatchError(errs.ErrRejoining))
+			w.Consistently(c.members[2].Node.Leader, 3*c.cfgs[2].Raft.ElectionTimeout).Should(BeZero())
 
 			c.launch(t, 0)
 			for _, m := range c.members {
@@ -182,7 +182,7 @@ func TestIntactMemberKeepsItsDataFromAForgetfulMajority(t *testing.T) {
 			// Both histories may reach the same term. A member that has skipped its start learns its checksum from the next report.
 			w.Eventually(func() uint32 {
 				c.members[0].put(t, "only", "copy")
-				spans := c.members[0].fence.State().History.Spans
+				spans := c.members[0].Fence.State().History.Spans
 				return spans[len(spans)-1].Sum
 			}, soon).ShouldNot(BeZero())
 			for i := range c.members {
@@ -236,7 +236,7 @@ func (c *trio) asEtcd(i int) {
 		case peerhttp.LineagePath:
 			http.NotFound(w, r)
 		case "/members":
-			membership.Handler(c.members[i].store.Cluster(), c.members[i].clusterID).ServeHTTP(w, r)
+			membership.Handler(c.members[i].Store.Cluster(), c.members[i].ClusterID).ServeHTTP(w, r)
 		default:
 			handler.ServeHTTP(w, r)
 		}
@@ -272,19 +272,19 @@ func TestReplacedInitialMemberUsesItsNewID(t *testing.T) {
 		c := newTrio(t, withoutReconfigCheck)
 		c.start(t, 0, 1, 2)
 		c.members[0].put(t, "a", "1")
-		removed := c.members[1].id
+		removed := c.members[1].ID
 		c.wipe(t, 1)
 		leader := c.members[c.awaitLeader(t)]
-		_, err := leader.RemoveMember(soonCtx(t), removed)
+		_, err := leader.Reconfig.Remove(soonCtx(t), removed)
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Expect(startError(t, c.cfgs[1])).To(MatchError(ContainSubstring("was removed from cluster")))
 		w.Expect(c.cfgs[1].DataDir).NotTo(BeADirectory())
 
-		added, _, err := leader.AddMember(soonCtx(t), []string{c.ports[1].url}, false)
+		added, _, err := leader.Reconfig.Add(soonCtx(t), []string{c.ports[1].url}, false)
 		w.Expect(err).NotTo(HaveOccurred())
 		for range 2 { // at first it joins, then it rejoins
 			c.launch(t, 1)
-			w.Expect(c.members[1].id).To(Equal(added.ID))
+			w.Expect(c.members[1].ID).To(Equal(added.ID))
 			expectServes(t, c.members[1], "a", "1")
 			c.wipe(t, 1)
 		}
@@ -297,24 +297,24 @@ func TestRemovedIDDoesNotStayOnAFreshVolume(t *testing.T) {
 		w := NewWithT(t)
 		c := newTrio(t, withoutReconfigCheck)
 		c.start(t, 0, 1, 2)
-		removed := c.members[1].id
+		removed := c.members[1].ID
 		c.wipe(t, 1)
 		leader := c.members[c.awaitLeader(t)]
-		_, err := leader.RemoveMember(soonCtx(t), removed)
+		_, err := leader.Reconfig.Remove(soonCtx(t), removed)
 		w.Expect(err).NotTo(HaveOccurred())
-		added, _, err := leader.AddMember(soonCtx(t), []string{c.ports[1].url}, true)
+		added, _, err := leader.Reconfig.Add(soonCtx(t), []string{c.ports[1].url}, true)
 		w.Expect(err).NotTo(HaveOccurred())
 		leader.put(t, "a", "1")
 		c.stop(0)
 		c.stop(2)
 
 		c.launch(t, 1)
-		w.Expect(c.members[1].id).To(Equal(removed))
+		w.Expect(c.members[1].ID).To(Equal(removed))
 		c.start(t, 0, 2)
-		w.Eventually(c.members[1].Removed(), soon).Should(BeClosed())
+		w.Eventually(c.members[1].Links.Removed(), soon).Should(BeClosed())
 		c.stop(1)
 		c.launch(t, 1)
-		w.Expect(c.members[1].id).To(Equal(added.ID))
+		w.Expect(c.members[1].ID).To(Equal(added.ID))
 		expectServes(t, c.members[1], "a", "1")
 	})
 }
@@ -333,7 +333,7 @@ func grownTrio(t *testing.T) *trio {
 	c.cfgs[0] = first
 	c.start(t, 0)
 	for i := 1; i < 3; i++ {
-		_, _, err := c.members[0].AddMember(soonCtx(t), []string{c.ports[i].url}, false)
+		_, _, err := c.members[0].Reconfig.Add(soonCtx(t), []string{c.ports[i].url}, false)
 		w.Expect(err).NotTo(HaveOccurred())
 		c.cfgs[i].Cluster.InitialClusterState = config.ClusterStateExisting
 		c.cfgs[i].Cluster.InitialCluster = fmt.Sprintf("%s,m%d=%s", c.cfgs[i-1].Cluster.InitialCluster, i, c.ports[i].url)
@@ -365,12 +365,12 @@ func TestEmptiedFirstMemberRejoinsWhenItsPeersComeLate(t *testing.T) {
 		c.attach(0, startWith(t, Options{Config: c.cfgs[0], Fatal: func(err error) { failed <- err }}))
 		w.Eventually(c.members[0].Ready(), soon).Should(BeClosed())
 		c.launch(t, 1)
-		w.Eventually(failed, soon).Should(Receive(MatchError(ErrStartOver)))
+		w.Eventually(failed, soon).Should(Receive(MatchError(errs.ErrStartOver)))
 		c.stop(0)
 		c.launch(t, 0)
 		w.Eventually(c.members[0].NotFounded, soon).Should(MatchError(errs.ErrRejoining))
 		c.launch(t, 2)
 		expectServes(t, c.members[0], "a", "1")
-		w.Expect(c.members[0].repairs.Status().Found).To(BeEmpty(), "nothing was damaged")
+		w.Expect(c.members[0].Repairs.Tracker.Status().Found).To(BeEmpty(), "nothing was damaged")
 	})
 }

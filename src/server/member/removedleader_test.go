@@ -29,7 +29,7 @@ func TestReadsThroughARemovedLeaderAreNotStale(t *testing.T) {
 			if m == leader {
 				leads = i
 			} else if m != follower {
-				_, err := leader.RemoveMember(soonCtx(t), m.id)
+				_, err := leader.Reconfig.Remove(soonCtx(t), m.ID)
 				w.Expect(err).NotTo(HaveOccurred())
 				c.stop(i)
 			}
@@ -47,8 +47,8 @@ func TestReadsThroughARemovedLeaderAreNotStale(t *testing.T) {
 				t.Errorf("a read shows revision %d, and %d was acknowledged before", now, before)
 			}
 		})
-		_, _ = leader.proposer.ChangeMembers(soonCtx(t), membership.RemoveChange(leader.id)) // without the transfer that RemoveMember begins with
-		w.Eventually(func() bool { return follower.store.Cluster().IsRemoved(leader.id) }, soon, "1ms").Should(BeTrue())
+		_, _ = leader.Proposer.ChangeMembers(soonCtx(t), membership.RemoveChange(leader.ID)) // without the transfer that RemoveMember begins with
+		w.Eventually(func() bool { return follower.Store.Cluster().IsRemoved(leader.ID) }, soon, "1ms").Should(BeTrue())
 		c.isolate(leads)
 		removedAt := leader.Status().Revision
 		w.Eventually(acknowledged.Load, soon).Should(BeNumerically(">", removedAt+20))

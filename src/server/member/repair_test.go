@@ -86,7 +86,7 @@ func TestDamagedWALRejoins(t *testing.T) {
 		runSimulated(t, name, func(t *testing.T) {
 			w := NewWithT(t)
 			c := canaryTrio(t)
-			id := c.members[2].id
+			id := c.members[2].ID
 			c.stop(2)
 			corrupt(t, c.cfgs[2])
 			r := c.startRepairing(t, 2)
@@ -94,7 +94,7 @@ func TestDamagedWALRejoins(t *testing.T) {
 			c.expectRepaired(t, 2, 0)
 			once := map[damage.Kind]uint64{damage.WAL: 1}
 			w.Eventually(r.Status, soon).Should(And(HaveField("Found", once), HaveField("Repaired", once), HaveField("Current", BeNil())))
-			w.Expect(c.members[2].id).To(Equal(id))
+			w.Expect(c.members[2].ID).To(Equal(id))
 			w.Expect(c.members[2].incarnation()).To(BeEquivalentTo(1))
 			w.Expect(setAside(c.cfgs[2], "db")).To(HaveLen(1))
 			c.stop(1)
@@ -176,8 +176,8 @@ func TestRepairWaitsForAHealthyPeer(t *testing.T) {
 		copyFile(t, dbOf(c.cfgs[2]), intact)
 		flipDatabase(t, c.cfgs[2])
 		before := fileTimes(t, c.cfgs[2])
-		w.Eventually(c.members[0].Compared(), soon).Should(BeClosed())
-		c.members[0].health.SetDiffers(errs.ErrDiffers)
+		w.Eventually(c.members[0].Health.Compared(), soon).Should(BeClosed())
+		c.members[0].Health.SetDiffers(errs.ErrDiffers)
 		w.Expect(datadir.Check(vfs.OS(), c.cfgs[2])).To(HaveField("Repairable.Path", dbOf(c.cfgs[2])))
 
 		r := c.startRepairing(t, 2)
@@ -197,7 +197,7 @@ func TestRepairWithStaleFlags(t *testing.T) {
 		c.cfgs[0].Cluster.InitialCluster, c.cfgs[0].Cluster.StrictReconfigCheck = "m0="+c.ports[0].url, false
 		c.startSmall(t, 0)
 		for i := 1; i < 3; i++ {
-			_, _, err := c.members[0].AddMember(soonCtx(t), []string{c.ports[i].url}, false)
+			_, _, err := c.members[0].Reconfig.Add(soonCtx(t), []string{c.ports[i].url}, false)
 			noError(t, err)
 			c.cfgs[i].Cluster.InitialClusterState = config.ClusterStateExisting
 			c.cfgs[i].Cluster.InitialCluster = fmt.Sprintf("%s,m%d=%s", c.cfgs[i-1].Cluster.InitialCluster, i, c.ports[i].url)
@@ -264,16 +264,16 @@ func TestInterruptedRepairOfADatabase(t *testing.T) {
 		c.stop(1) // so that there is a new term
 		c.startSmall(t, 1)
 		leader := c.members[c.awaitLeader(t)]
-		term := leader.node.Term()
-		leader.node.TransferLeader(c.members[1-c.leader()].id)
-		w.Eventually(c.members[0].node.Term, soon).Should(BeNumerically(">", term))
+		term := leader.Node.Term()
+		leader.Node.TransferLeader(c.members[1-c.leader()].ID)
+		w.Eventually(c.members[0].Node.Term, soon).Should(BeNumerically(">", term))
 		c.fill(t, 0)
 		flipDatabase(t, c.cfgs[2])
 		interruptRepairs(t, c.cfgs[2], func(m *Member) {
 			state, _, _ := m.dir.Log.InitialState()
 			w.Expect(state.GetTerm()).To(BeNumerically(">", term))
 			w.Expect(m.hash(t)).To(Equal(c.members[0].hash(t)))
-			w.Expect(m.fence.State().Rejoining).To(BeFalse())
+			w.Expect(m.Fence.State().Rejoining).To(BeFalse())
 		})
 	})
 }
@@ -285,10 +285,10 @@ func TestInterruptedRepairOfAWAL(t *testing.T) {
 		c.stop(2)
 		flipWAL(t, c.cfgs[2])
 		interruptRepairs(t, c.cfgs[2], func(m *Member) {
-			w.Expect(m.fence.State()).To(And(HaveField("Rejoining", true), HaveField("Directory.Lost", true), HaveField("MemberID", c.members[2].id)))
+			w.Expect(m.Fence.State()).To(And(HaveField("Rejoining", true), HaveField("Directory.Lost", true), HaveField("MemberID", c.members[2].ID)))
 			w.Expect(m.dir.Founders).To(BeEmpty())
-			w.Expect(m.topology.Members()).To(HaveLen(3))
-			w.Expect(setAside(m.cfg, "*.wal")).NotTo(BeEmpty())
+			w.Expect(m.Topology.Members()).To(HaveLen(3))
+			w.Expect(setAside(m.Config, "*.wal")).NotTo(BeEmpty())
 		})
 	})
 }
@@ -299,7 +299,7 @@ func TestRepairDropsAConflictingTail(t *testing.T) {
 		w := NewWithT(t)
 		c := canaryTrio(t)
 		deposed := c.awaitLeader(t)
-		term, other := c.members[deposed].node.Term(), (deposed+1)%3
+		term, other := c.members[deposed].Node.Term(), (deposed+1)%3
 		c.stop(deposed)
 		c.members[other].put(t, "later", "yes")
 		marks, err := wal.Marks(c.cfgs[deposed].WALPath(), wal.Options{})
@@ -317,7 +317,7 @@ func TestRepairDropsAConflictingTail(t *testing.T) {
 		m := mustOpen(t, repairOptions(t, c.cfgs[deposed]))
 		state, _, _ := m.dir.Log.InitialState()
 		w.Expect(state.GetTerm()).To(BeNumerically(">", term))
-		w.Expect(m.dir.Log.LastIndex()).To(Equal(m.store.ConsistentIndex()))
+		w.Expect(m.dir.Log.LastIndex()).To(Equal(m.Store.ConsistentIndex()))
 		closeUnstarted(m)
 		c.startSmall(t, deposed)
 		c.expectRepaired(t, deposed, other)
@@ -379,7 +379,7 @@ func TestRepairIsRefusedIfNoPeerCanHelp(t *testing.T) {
 			})
 		},
 		"was removed": func(t *testing.T, c *trio) {
-			_, err := c.members[0].RemoveMember(soonCtx(t), c.members[2].id)
+			_, err := c.members[0].Reconfig.Remove(soonCtx(t), c.members[2].ID)
 			noError(t, err)
 			noError(t, c.members[1].ReadIndex(t.Context()))
 		},
@@ -501,7 +501,7 @@ func TestDamageInObsoleteSegmentsCostsNothing(t *testing.T) {
 		w := NewWithT(t)
 		cfg := singleConfig(t)
 		withSnapshots(cfg)
-		run := func(puts int) *RepairTracker {
+		run := func(puts int) *repair.Tracker {
 			o := repairOptions(t, cfg)
 			m, err := Start(o)
 			noError(t, err)

@@ -15,6 +15,7 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/data/datadir"
+	"quoin.dev/server/internal/safety/repair"
 )
 
 // canary is the value that the repair tests corrupt on disk.
@@ -24,7 +25,7 @@ const canary = "a value that no other bytes resemble"
 const smallSegments = 64 << 10
 
 func repairOptions(t *testing.T, cfg *config.Config) Options {
-	return withDefaults(t, Options{Config: cfg, Repairs: new(RepairTracker), Context: t.Context(), WALSegmentBytes: smallSegments})
+	return withDefaults(t, Options{Config: cfg, Repairs: new(repair.Tracker), Context: t.Context(), WALSegmentBytes: smallSegments})
 }
 
 // withSnapshots makes a member take snapshots, so that its WAL does not simply replace a database.
@@ -34,7 +35,7 @@ func withSnapshots(cfg *config.Config) {
 
 // repairing is a start that may wait for peers.
 type repairing struct {
-	*RepairTracker
+	*repair.Tracker
 	cancel func()
 	result chan error
 }
@@ -42,7 +43,7 @@ type repairing struct {
 // startRepairing starts a member in the background. c.members has it once the result is received.
 func (c *trio) startRepairing(t *testing.T, i int) repairing {
 	o := repairOptions(t, c.cfgs[i])
-	r := repairing{RepairTracker: o.Repairs, result: make(chan error, 1)}
+	r := repairing{Tracker: o.Repairs, result: make(chan error, 1)}
 	o.Context, r.cancel = context.WithCancel(t.Context())
 	var m *Member
 	ended := make(chan struct{})
@@ -98,7 +99,7 @@ func canaryTrio(t *testing.T) *trio {
 // fill writes through one member until all that run have a new snapshot. Its last write is the canary value.
 func (c *trio) fill(t *testing.T, through int) {
 	t.Helper()
-	before := c.members[through].store.Applied.Load()
+	before := c.members[through].Store.Applied.Load()
 	for n := range 12 {
 		c.members[through].put(t, "filler", fmt.Sprint(n))
 	}
@@ -147,7 +148,7 @@ func (c *trio) expectRepaired(t *testing.T, i, like int) {
 	NewWithT(t).Expect(c.members[i].hash(t)).To(Equal(c.members[like].hash(t)))
 }
 
-func (m *Member) incarnation() uint64 { return m.fence.State().Directory.Incarnation }
+func (m *Member) incarnation() uint64 { return m.Fence.State().Directory.Incarnation }
 
 // fileTimes is changeTimes without the directories, in which a start checks that it can write.
 func fileTimes(t *testing.T, cfg *config.Config) map[string]int64 {

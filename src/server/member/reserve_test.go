@@ -11,6 +11,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"quoin.dev/server/internal/data/snapshotter"
 	"quoin.dev/storage/backend"
 )
 
@@ -26,8 +27,8 @@ func TestDownloadsAndRotatedLogsGiveWayOnlyOnAFullVolume(t *testing.T) {
 	}
 	m := startReady(t, cfg)
 	m.put(t, "a", "1")
-	download := func() *Database {
-		db, err := m.OpenDatabase()
+	download := func() *snapshotter.Database {
+		db, err := m.Snapshots.OpenDatabase()
 		noError(t, err)
 		t.Cleanup(func() { _ = db.Close() })
 		return db
@@ -35,11 +36,11 @@ func TestDownloadsAndRotatedLogsGiveWayOnlyOnAFullVolume(t *testing.T) {
 	healthy, hung := download(), download()
 	noError(t, m.Defragment(t.Context()))
 	current := download()
-	m.requireReserve()
+	m.reserve.requireAll()
 	w.Expect(io.Copy(io.Discard, healthy)).To(Equal(healthy.Size()))
 	w.Expect(os.ReadDir(logs)).To(HaveLen(len(rotated) + len(others)))
 
-	w.Expect(m.reserve.Require(m.databaseDir(), 1<<60)).To(BeFalse())
+	w.Expect(m.reserve.Require(m.reserve.databaseDir(), 1<<60)).To(BeFalse())
 	w.Expect(io.Copy(io.Discard, hung)).Error().To(MatchError(backend.ErrSpaceNeeded))
 	w.Expect(io.Copy(io.Discard, current)).To(Equal(current.Size()), "it keeps no file of its own")
 	w.Expect(os.ReadDir(logs)).To(HaveLen(len(others)))

@@ -124,7 +124,7 @@ func TestMajorityThatIsRestoredAgainObeysItsRemoval(t *testing.T) {
 		c.cfgs[2] = &forced
 		c.start(t, 2)
 		for _, m := range c.members[:2] {
-			NewWithT(t).Eventually(m.Removed(), soon).Should(BeClosed())
+			NewWithT(t).Eventually(m.Links.Removed(), soon).Should(BeClosed())
 		}
 		expectServes(t, c.members[2], "k", "later")
 	})
@@ -138,12 +138,12 @@ func TestRestoredClusterIgnoresARemovalNoticeOfANewMember(t *testing.T) {
 		m := c.members[0]
 		var added membership.Member
 		w.Eventually(func() (err error) {
-			added, _, err = m.AddMember(t.Context(), []string{"http://127.0.0.9:2380"}, true)
+			added, _, err = m.Reconfig.Add(t.Context(), []string{"http://127.0.0.9:2380"}, true)
 			return err
 		}, soon).Should(Succeed())
-		m.reportRemoved(added.ID)
-		m.reportRemoved(c.members[1].id)
-		w.Consistently(m.Leaving(), soon).ShouldNot(BeClosed())
+		m.Links.ReceiveNotice(added.ID)
+		m.Links.ReceiveNotice(c.members[1].ID)
+		w.Consistently(m.Links.Leaving(), soon).ShouldNot(BeClosed())
 	})
 }
 

@@ -17,9 +17,9 @@ func TestPromotionMissingFromTheDatabase(t *testing.T) {
 		m := startReady(t, cfg)
 		m.put(t, "k", "v")
 		m.Stop()
-		b, err := backend.Open(backend.Options{Path: m.store.Path()})
+		b, err := backend.Open(backend.Options{Path: m.Store.Path()})
 		w.Expect(err).NotTo(HaveOccurred())
-		self, _ := m.store.Cluster().Member(m.id)
+		self, _ := m.Store.Cluster().Member(m.ID)
 		self.IsLearner = true
 		schema.PutMember(b, self)
 		b.Commit(backend.Applied{})

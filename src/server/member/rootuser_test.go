@@ -35,12 +35,12 @@ func startWithPasswordFile(t *testing.T) passwordFile {
 
 // write changes the file, and lets the member try to apply it several times.
 func (p passwordFile) write(password string) {
-	noError(p.t, os.WriteFile(p.cfg.Security.RootPasswordFile, []byte(password+"\n"), 0o600))
+	noError(p.t, os.WriteFile(p.Config.Security.RootPasswordFile, []byte(password+"\n"), 0o600))
 	time.Sleep(10 * time.Second)
 }
 
 func (p passwordFile) accepts(password string) bool {
-	_, err := p.Authenticate(soonCtx(p.t), auth.Root, password)
+	_, err := p.Access.Authenticate(soonCtx(p.t), auth.Root, password)
 	return err == nil
 }
 
@@ -60,7 +60,7 @@ func TestPasswordFileCompletesTheSetup(t *testing.T) {
 			}
 			p.write("secret")
 			w.Expect(p.accepts("secret")).To(BeTrue())
-			w.Expect(p.Auth().Roles()).To(ConsistOf(auth.Root))
+			w.Expect(p.Store.Auth.View().Roles()).To(ConsistOf(auth.Root))
 		})
 	}
 }
@@ -70,11 +70,11 @@ func TestPasswordFileAppliesOnlyWhenItChanges(t *testing.T) {
 		w, p := NewWithT(t), startWithPasswordFile(t)
 		p.write("first")
 		change := &pb.AuthUserChangePasswordRequest{Name: auth.Root, Password: "second"}
-		noError(t, p.ChangePassword(soonCtx(t), p.access.Root(), change)) // as a member with a newer file does
-		revision := p.Auth().Revision()
+		noError(t, p.Access.ChangePassword(soonCtx(t), p.Access.Root(), change)) // as a member with a newer file does
+		revision := p.Store.Auth.View().Revision()
 		p.write("first")
 		p.write("second")
-		w.Expect(p.Auth().Revision()).To(Equal(revision), "a change would revoke root's tokens")
+		w.Expect(p.Store.Auth.View().Revision()).To(Equal(revision), "a change would revoke root's tokens")
 
 		longest := strings.Repeat("x", 72)
 		p.write(longest)

@@ -15,6 +15,7 @@ import (
 
 	"quoin.dev/pkg/vfs/vfstest"
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/safety/repair"
 )
 
 // zeroWALSector zeroes the second sector of the newest segment.
@@ -35,7 +36,7 @@ func TestScrubHealsTheWALOfASingleMemberUpToTheLimit(t *testing.T) {
 		w := NewWithT(t)
 		cfg := singleConfig(t)
 		cfg.Storage.ScrubInterval, cfg.Storage.MaxRepairs = 10*time.Millisecond, 1
-		repairs, fatal := new(RepairTracker), make(chan error, 1)
+		repairs, fatal := new(repair.Tracker), make(chan error, 1)
 		m := startWith(t, Options{Config: cfg, Repairs: repairs, WALSegmentBytes: 64 << 10, Fatal: func(err error) { fatal <- err }})
 		w.Eventually(m.Ready(), soon).Should(BeClosed())
 		fill := func(value string) {
@@ -71,11 +72,11 @@ func TestScrubHealsTheWALOfAFollower(t *testing.T) {
 			c.members[i].put(t, fmt.Sprint("k", n), "value")
 		}
 		path := zeroWALSector(t, c.cfgs[i])
-		w.Expect(c.members[i].newScrubber().Pass(soonCtx(t))).To(Succeed())
+		w.Expect(c.members[i].scrubber.Pass(soonCtx(t))).To(Succeed())
 		w.Expect(path).NotTo(BeAnExistingFile())
 		c.stop(i)
 		c.start(t, i)
-		w.Expect(c.members[i].CompareFirst(soonCtx(t))).To(Succeed())
+		w.Expect(c.members[i].Arbiter.CompareFirst(soonCtx(t))).To(Succeed())
 		w.Expect(filepath.Glob(filepath.Join(c.cfgs[i].MemberDir(), "damaged", "*"))).To(HaveLen(1), "the start needed no repair")
 	})
 }
@@ -87,7 +88,7 @@ func TestScrubWaitsForSpaceToHealTheWAL(t *testing.T) {
 		startReady(t, cfg).Stop()
 		cfg.Storage.ScrubInterval = 100 * time.Millisecond
 		disk := vfstest.NewFault(vfs.OS(), vfstest.Rule{Op: vfstest.OpPreallocate, Name: "*.tmp", Err: syscall.ENOSPC})
-		repairs, fatal := new(RepairTracker), make(chan error, 1)
+		repairs, fatal := new(repair.Tracker), make(chan error, 1)
 		m := startWith(t, Options{Config: cfg, Repairs: repairs, FS: disk, WALSegmentBytes: 64 << 10, Fatal: func(err error) { fatal <- err }})
 		w.Eventually(m.Ready(), soon).Should(BeClosed())
 		for i := range 20 {
@@ -112,7 +113,7 @@ func TestSnapshotWaitsForSpace(t *testing.T) {
 		fatal := make(chan error, 1)
 		m := startWith(t, Options{Config: singleConfig(t), DataFS: disk, Fatal: func(err error) { fatal <- err }})
 		w.Eventually(m.Ready(), soon).Should(BeClosed())
-		m.snapshots.Force()
+		m.Snapshots.Force()
 		m.put(t, "k", "v")
 		w.Consistently(fatal, never).ShouldNot(Receive())
 		m.put(t, "k", "while full")

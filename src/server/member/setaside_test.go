@@ -31,7 +31,7 @@ func withoutRepairs(t *testing.T) *trio {
 
 func (c *trio) outvote(t *testing.T) {
 	c.members[1].compact(t, 3)
-	NewWithT(t).Eventually(c.members[0].fence.Standing, soon).Should(HaveField("Outvoted", true))
+	NewWithT(t).Eventually(c.members[0].Fence.Standing, soon).Should(HaveField("Outvoted", true))
 }
 
 // leaveBehind cuts a follower of member 1 off until only a snapshot can bring it up to date.
@@ -71,11 +71,11 @@ func TestSnapshotSetsOutvotedDataAside(t *testing.T) {
 			w.Eventually(c.members[0].ServesKeys, soon).Should(Succeed())
 			expectServes(t, c.members[0], "k", "value-is-right")
 			expectAside(t, c.cfgs[0], "value-is-wrong")
-			w.Expect(c.members[0].repairs.Status().Unacknowledged).To(HaveLen(1), "for the alert")
+			w.Expect(c.members[0].Repairs.Tracker.Status().Unacknowledged).To(HaveLen(1), "for the alert")
 			c.stop(0)
 			c.startSmall(t, 0)
 		}
-		w.Expect(c.members[0].Acknowledge()).To(HaveLen(1))
+		w.Expect(c.members[0].Repairs.Acknowledge()).To(HaveLen(1))
 	})
 }
 
@@ -97,9 +97,9 @@ func TestInterruptedInstallationSetsOutvotedDataAside(t *testing.T) {
 			c := withoutRepairs(t)
 			c.outvote(t)
 			m, crashed := c.members[0], make(chan error, 1)
-			move := m.store.SetAside
+			move := m.Store.SetAside
 			m.applier.OnFatal = func(err error) { crashed <- err }
-			m.store.SetAside = func(path string) (err error) {
+			m.Store.SetAside = func(path string) (err error) {
 				if moved {
 					err = move(path)
 				}
@@ -121,7 +121,7 @@ func TestDataInDoubtIsFlushedBeforeItIsSetAside(t *testing.T) {
 		m.put(t, "k", "value-is-wrong")
 		m.standing.Send(standing.Lack)
 		noError(t, m.install(t, snapshot))
-		expectAside(t, m.cfg, "value-is-wrong")
+		expectAside(t, m.Config, "value-is-wrong")
 	})
 }
 
@@ -130,10 +130,10 @@ func TestSnapshotSetsDataAsideThatAnAlarmConcerns(t *testing.T) {
 	for name, kept := range map[string]int{"this member": 1, "no member": 1, "another member": 0} {
 		runSimulated(t, name, func(t *testing.T) {
 			m := startIdle(t, singleConfig(t))
-			named := map[string]uint64{"this member": m.id, "another member": m.id + 1}[name]
-			noError(t, m.raise(t.Context(), named, pb.AlarmType_CORRUPT))
+			named := map[string]uint64{"this member": m.ID, "another member": m.ID + 1}[name]
+			noError(t, m.alarms.Raise(t.Context(), named, pb.AlarmType_CORRUPT))
 			noError(t, m.install(t, receiveOwnSnapshot(t, m)))
-			NewWithT(t).Expect(setAside(m.cfg, "db")).To(HaveLen(kept))
+			NewWithT(t).Expect(setAside(m.Config, "db")).To(HaveLen(kept))
 		})
 	}
 }

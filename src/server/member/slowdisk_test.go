@@ -65,7 +65,7 @@ func (m *Member) servesPromptly(t *testing.T, count int) {
 	t.Helper()
 	for i := range count {
 		ctx, cancel := context.WithTimeout(t.Context(), promptly)
-		_, err := m.Propose(ctx, putOf(fmt.Sprint("k", i%10), 100))
+		_, err := m.Proposer.Propose(ctx, putOf(fmt.Sprint("k", i%10), 100))
 		if err == nil {
 			err = m.ReadIndex(ctx)
 		}
@@ -80,8 +80,8 @@ func TestFrozenMemberServes(t *testing.T) {
 	for name, event := range map[string]func(t *testing.T, c *freezer, frozen, other *Member){
 		"nothing else": func(*testing.T, *freezer, *Member, *Member) {},
 		"leader transfer": func(t *testing.T, c *freezer, _, other *Member) {
-			other.node.TransferLeader(other.id)
-			for other.node.Leader() != other.id {
+			other.Node.TransferLeader(other.ID)
+			for other.Node.Leader() != other.ID {
 				time.Sleep(latency)
 			}
 			time.Sleep(2 * latency)
@@ -107,7 +107,7 @@ func TestFrozenMemberServes(t *testing.T) {
 			time.Sleep(never)
 		},
 		"compaction": func(t *testing.T, _ *freezer, frozen, _ *Member) {
-			revision, err := frozen.Revision()
+			revision, err := frozen.Store.Revision()
 			noError(t, err)
 			noError(t, frozen.do(t, &pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: revision}}))
 		},
@@ -117,7 +117,7 @@ func TestFrozenMemberServes(t *testing.T) {
 			c := newFreezer(t, 0, func(cfg *config.Config) { cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 200, 50 })
 			leader, frozen := c.leaderAndFollower(t)
 			other := c.members[3-c.indexOf(leader)-c.indexOf(frozen)]
-			thaw, synced, database := c.freeze(t, frozen), frozen.node.Synced(), frozen.backend()
+			thaw, synced, database := c.freeze(t, frozen), frozen.Node.Synced(), frozen.backend()
 			frozen.servesPromptly(t, 700) // more than raft's window and the leader's log
 			event(t, c, frozen, other)
 			frozen.servesPromptly(t, 300)
@@ -126,17 +126,17 @@ func TestFrozenMemberServes(t *testing.T) {
 			w.Expect(flushed).To(BeNumerically("<=", synced))
 			w.Expect(frozen.lastSnapshot()).To(BeNumerically("<=", synced))
 			w.Expect(frozen.reasons()).To(Equal([]error{health.ErrDiskStalled}))
-			w.Expect(frozen.Redirects().Check(redirect.CurrentData)).To(Equal(redirect.None))
-			w.Expect(frozen.Probe(t.Context(), time.Second)).To(Succeed())
-			w.Expect(frozen.node.DiskLag(time.Now()).Entries).To(BeNumerically(">=", 1000))
+			w.Expect(frozen.Redirects.Check(redirect.CurrentData)).To(Equal(redirect.None))
+			w.Expect(frozen.Monitor.Probe(t.Context(), time.Second)).To(Succeed())
+			w.Expect(frozen.Node.DiskLag(time.Now()).Entries).To(BeNumerically(">=", 1000))
 
 			// The first acknowledgement is for the write that was stuck, which the leader no longer has in memory.
 			c.disks[c.indexOf(frozen)].Add(vfstest.Rule{Op: vfstest.OpSync, Do: func() { time.Sleep(300 * time.Millisecond) }})
 			thaw()
 			frozen.servesPromptly(t, 200)
-			w.Expect(c.members[c.awaitLeader(t)].snapshots.Transferring()).To(BeFalse())
+			w.Expect(c.members[c.awaitLeader(t)].Snapshots.Transferring()).To(BeFalse())
 			w.Eventually(frozen.reasons, soon).Should(BeEmpty())
-			w.Eventually(func() any { return frozen.node.DiskLag(time.Now()) }, soon).Should(BeZero())
+			w.Eventually(func() any { return frozen.Node.DiskLag(time.Now()) }, soon).Should(BeZero())
 			w.Expect(frozen.hash(t)).To(Equal(c.members[c.awaitLeader(t)].hash(t)))
 		})
 	}
@@ -148,7 +148,7 @@ func TestFrozenLeaderServesWhileItStepsAside(t *testing.T) {
 		frozen, _ := c.leaderAndFollower(t)
 		c.freeze(t, frozen)
 		frozen.servesPromptly(t, 600)
-		w.Expect(frozen.node.Leader()).NotTo(Or(BeZero(), Equal(frozen.id)))
+		w.Expect(frozen.Node.Leader()).NotTo(Or(BeZero(), Equal(frozen.ID)))
 	})
 }
 
@@ -174,7 +174,7 @@ func TestFrozenMemberWaitsAtItsBound(t *testing.T) {
 		runSimulated(t, name, func(t *testing.T) {
 			w, c := NewWithT(t), newFreezer(t, 32<<20, adapt)
 			leader, frozen := c.leaderAndFollower(t)
-			thaw, before := c.freeze(t, frozen), frozen.store.Applied.Load()
+			thaw, before := c.freeze(t, frozen), frozen.Store.Applied.Load()
 			value := strings.Repeat("v", 100<<10)
 			for range 150 {
 				began := time.Now()
@@ -182,11 +182,11 @@ func TestFrozenMemberWaitsAtItsBound(t *testing.T) {
 				w.Expect(time.Since(began)).To(BeNumerically("<", promptly))
 			}
 			time.Sleep(2 * never) // the allowance doubles each second
-			appliedBytes := int64(frozen.store.Applied.Load()-before) * int64(len(value))
+			appliedBytes := int64(frozen.Store.Applied.Load()-before) * int64(len(value))
 			w.Expect(appliedBytes).To(BeNumerically("<=", frozen.shares.StallBytes))
 			w.Expect(appliedBytes).To(BeNumerically(">=", frozen.shares.StallBytes*9/10))
-			w.Expect(frozen.node.BacklogBytes()).To(BeNumerically("<=", 2*frozen.shares.BacklogBytes))
-			w.Expect(frozen.Redirects().Check(redirect.CurrentData)).To(Equal(redirect.DiskStalled))
+			w.Expect(frozen.Node.BacklogBytes()).To(BeNumerically("<=", 2*frozen.shares.BacklogBytes))
+			w.Expect(frozen.Redirects.Check(redirect.CurrentData)).To(Equal(redirect.DiskStalled))
 			thaw()
 			w.Eventually(func() any { return frozen.hash(t) }, soon).Should(Equal(leader.hash(t)))
 		})
@@ -220,11 +220,11 @@ func TestStoredHistoryEndsAtTheSyncedWAL(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w, c := NewWithT(t), newFreezer(t, 0, nil)
 		_, slow := c.leaderAndFollower(t)
-		gate, synced := make(chan struct{}), slow.node.Synced()
+		gate, synced := make(chan struct{}), slow.Node.Synced()
 		defer close(gate)
-		slow.node.InWAL(func() error { <-gate; return nil })
+		slow.Node.InWAL(func() error { <-gate; return nil })
 		slow.servesPromptly(t, 500)
-		stored, err := lineage.Read(vfs.OS(), slow.cfg.WALPath())
+		stored, err := lineage.Read(vfs.OS(), slow.Config.WALPath())
 		noError(t, err)
 		w.Expect([]uint64{stored.History.Last(), stored.History.Commit}).To(HaveEach(synced))
 	})
@@ -239,6 +239,6 @@ func TestStopSyncsAndFlushesWhatIsApplied(t *testing.T) {
 		time.AfterFunc(time.Second, thaw)
 		c.stop(c.indexOf(slow))
 		flushed, _ := slow.backend().Durable()
-		w.Expect(flushed).To(Equal(slow.store.Applied.Load()))
+		w.Expect(flushed).To(Equal(slow.Store.Applied.Load()))
 	})
 }

@@ -24,7 +24,7 @@ func fillWithHistory(t *testing.T, m *Member) {
 	w.Eventually(m.Alarms, soon).ShouldNot(BeEmpty())
 }
 
-func (m *Member) compactRevision() int64 { return m.store.Usage().CompactRevision }
+func (m *Member) compactRevision() int64 { return m.Store.Usage().CompactRevision }
 
 // claim is the transaction that a Kubernetes API server commits before it compacts.
 func claim(version int64) *pb.InternalRaftRequest {
@@ -46,7 +46,7 @@ func TestAlarmClearsItself(t *testing.T) {
 		fillWithHistory(t, m)
 		w.Consistently(m.Alarms, 20*time.Second).ShouldNot(BeEmpty())
 		w.Expect(m.compactRevision()).To(BeEquivalentTo(-1), "history is dropped only in quota mode")
-		w.Expect(m.compactAt(t.Context(), m.Status().Revision)).To(Succeed())
+		w.Expect(m.Proposer.CompactAt(t.Context(), m.Status().Revision)).To(Succeed())
 		w.Eventually(m.Alarms, soon).Should(BeEmpty(), "after a compaction")
 		w.Eventually(m.Status, soon).Should(HaveField("DBSize", BeNumerically("<", smallQuota/2)))
 
@@ -76,11 +76,11 @@ func TestKubernetesCanCompactUnderTheAlarm(t *testing.T) {
 		for i := 0; c.members[0].do(t, putOf(fmt.Sprint("k", i), 64<<10)) == nil; i++ {
 		}
 		for _, m := range c.members {
-			w.Expect(m.raise(t.Context(), m.id, pb.AlarmType_NOSPACE)).To(Succeed())
+			w.Expect(m.alarms.Raise(t.Context(), m.ID, pb.AlarmType_NOSPACE)).To(Succeed())
 		}
 		for i, m := range c.members {
 			for _, succeeds := range []bool{true, false} {
-				result, err := m.Propose(t.Context(), claim(int64(i)))
+				result, err := m.Proposer.Propose(t.Context(), claim(int64(i)))
 				w.Expect(err).NotTo(HaveOccurred())
 				w.Expect(result.Response.(*pb.TxnResponse).Succeeded).To(Equal(succeeds))
 			}

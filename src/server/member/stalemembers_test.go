@@ -18,7 +18,7 @@ func TestMembersOfAFormerClusterAreRemoved(t *testing.T) {
 		m := startReady(t, cfg)
 		m.put(t, "k", "v")
 		m.Stop()
-		b, err := backend.Open(backend.Options{Path: m.store.Path()})
+		b, err := backend.Open(backend.Options{Path: m.Store.Path()})
 		w.Expect(err).NotTo(HaveOccurred())
 		for id := range uint64(2) {
 			schema.PutMember(b, membership.Member{ID: id + 7, Name: "before", PeerURLs: []string{"http://127.0.0.1:1"}})
@@ -29,8 +29,8 @@ func TestMembersOfAFormerClusterAreRemoved(t *testing.T) {
 		for range 2 {
 			m = startReady(t, cfg)
 			m.awaitVersion(t, "3.7.0")
-			w.Expect(m.Members()).To(HaveExactElements(HaveField("ID", m.id)))
-			w.Expect(m.store.Cluster().Removed()).To(Equal([]uint64{7, 8}))
+			w.Expect(m.Topology.Members()).To(HaveExactElements(HaveField("ID", m.ID)))
+			w.Expect(m.Store.Cluster().Removed()).To(Equal([]uint64{7, 8}))
 			expectSameMembers(t, m)
 			m.Stop()
 		}

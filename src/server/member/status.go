@@ -1,16 +1,18 @@
 package member
 
 import (
+	"cmp"
 	"fmt"
+	"net/http"
+	"path/filepath"
 	"time"
 
-	"go.etcd.io/raft/v3"
-
 	pb "quoin.dev/api/etcdserverpb"
-
 	"quoin.dev/api/version"
+
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/base/health"
+	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/server/internal/request/redirect"
 	"quoin.dev/storage/state/membership"
 )
@@ -24,68 +26,82 @@ type Status struct {
 	StorageVersion                string
 	Downgrade                     membership.Downgrade
 	Alarms                        []*pb.AlarmMember
-	Unwell                        []error // see Member.Health
+	Unwell                        []error // see health.State.Reasons
 	PeerProblems                  []error // peers that are kept out of the cluster and need an operator
 }
 
 // Status returns the current status.
 func (m *Member) Status() Status {
-	unwell, _ := m.Health()
-	state, db := m.store.Current()
+	unwell, _ := m.Health.Reasons()
+	state, db := m.Store.Current()
 	return Status{
-		Leader:         m.node.Leader(),
-		Term:           m.node.Term(),
-		Commit:         m.node.Commit(),
-		Applied:        m.store.Applied.Load(),
+		Leader:         m.Node.Leader(),
+		Term:           m.Node.Term(),
+		Commit:         m.Node.Commit(),
+		Applied:        m.Store.Applied.Load(),
 		Revision:       state.KV.Revision(),
 		DBSize:         db.SizeAhead(),
 		DBSizeInUse:    db.SizeInUseAhead(),
-		DBQuota:        m.cfg.Storage.Quota(),
-		Learner:        state.Members.IsLearner(m.id),
-		StorageVersion: m.store.StorageVersion(),
+		DBQuota:        m.Config.Storage.Quota(),
+		Learner:        state.Members.IsLearner(m.ID),
+		StorageVersion: m.Store.StorageVersion(),
 		Downgrade:      state.Members.Downgrade(),
 		Alarms:         state.Alarms.List(pb.AlarmType_NONE),
 		Unwell:         unwell,
-		PeerProblems:   m.fence.Notes(),
+		PeerProblems:   m.Fence.Notes(),
 	}
 }
 
 // StatusDetails returns what `quoinctl status` needs beyond Status, as JSON: above all the state of the peer connections. Unless the
 // caller is authenticated, it names no hosts.
 func (m *Member) StatusDetails(authenticated bool) []byte {
-	d := health.Details{Member: m.id, AutoDefrag: m.cfg.Storage.AutoDefrag, QuotaCompaction: m.cfg.Compaction.Mode == config.CompactionModeQuota}
+	d := health.Details{Member: m.ID, AutoDefrag: m.Config.Storage.AutoDefrag}
+	d.QuotaCompaction = m.Config.Compaction.Mode == config.CompactionModeQuota
 	d.Setup, d.Disk = m.setup(), m.slowDisk(time.Now())
-	d.Conditions = m.health.Codes()
-	d.Product, d.ClusterVersion, d.HoldsVersion = version.Product, m.store.Cluster().Version(), m.versions.Holds()
+	d.Conditions = m.Health.Codes()
+	d.Product, d.ClusterVersion, d.HoldsVersion = version.Product, m.Store.Cluster().Version(), m.Versions.Holds()
 	if m.auto != nil {
 		d.Resize = m.auto.Blocked()
 	}
-	for _, id := range m.topology.Others() {
+	for _, id := range m.Topology.Others() {
 		since, err := m.transport.LastFailure(id)
 		d.Links = append(d.Links, health.Link{
-			Peer: id, Connected: !m.transport.ActiveSince(id).IsZero(), Stalled: m.stalled(id), Err: err, DownFor: time.Since(since),
+			Peer: id, Connected: !m.transport.ActiveSince(id).IsZero(), Stalled: m.Topology.Stalled(id), Err: err, DownFor: time.Since(since),
 		})
 	}
 	for _, p := range m.tasks.Long() {
 		d.Tasks = append(d.Tasks, p.String())
 	}
-	if outvoted := m.repairs.Status().Unacknowledged; len(outvoted) > 0 {
+	if outvoted := m.Repairs.Tracker.Status().Unacknowledged; len(outvoted) > 0 {
 		d.Outvoted = outvoted
 	}
 	return d.Encode(authenticated)
 }
 
+func (m *Member) setup() health.Setup {
+	s := health.Setup{Automatic: m.Config.Cluster.InitialClusterState == config.ClusterStateAuto, PeerURLs: m.addresses.MovedTo()}
+	if s.Moved = s.PeerURLs != nil; s.Moved {
+		s.ClientURLs = config.Strings(m.Config.Cluster.AdvertiseClientURLs)
+	}
+	s.DataDir, _ = filepath.Abs(m.Config.DataDir) // without it, the advice has a placeholder
+	if m.Config.WALDir != "" {
+		s.WALDir, _ = filepath.Abs(m.Config.WALDir)
+	}
+	return s
+}
+
 // slowDisk returns nil unless this member's disk is stalled, or is steadily slower than a quorum's.
 func (m *Member) slowDisk(now time.Time) *health.SlowDisk {
-	stalled, slowWrite := m.health.Stalled(), m.node.SlowWrite(now)
+	stalled, slowWrite := m.Health.Stalled(), m.Node.SlowWrite(now)
 	if !stalled && slowWrite == 0 {
 		return nil
 	}
-	lag := m.node.DiskLag(now)
+	lag := m.Node.DiskLag(now)
+	behind := max(lag.Age, slowWrite, m.Node.StalledFor(now), m.Store.FlushOverdueFor(now))
 	return &health.SlowDisk{
-		Stalled: stalled, Entries: lag.Entries, Milliseconds: max(lag.Age, slowWrite, m.node.StalledFor(now), m.store.FlushOverdueFor(now)).Milliseconds(),
-		Bytes: max(lag.Bytes, m.unflushedExcessBytes()), LimitBytes: m.shares.StallBytes,
-		Waits: m.node.AwaitingDiskFor(now) > 0 || m.redirects.Check(redirect.CurrentData) == redirect.DiskStalled,
+		Stalled: stalled, Entries: lag.Entries, Milliseconds: behind.Milliseconds(),
+		Bytes: max(lag.Bytes, unflushedExcessBytes(m.Store, m.shares)), LimitBytes: m.shares.StallBytes,
+		Waits: m.Node.AwaitingDiskFor(now) > 0 || m.Redirects.Check(redirect.CurrentData) == redirect.DiskStalled,
 	}
 }
 
@@ -95,7 +111,7 @@ func (m *Member) Condition() string {
 	switch {
 	case len(s.Unwell) > 0:
 		return "not ready: " + s.Unwell[0].Error()
-	case s.Leader == m.id:
+	case s.Leader == m.ID:
 		return fmt.Sprintf("leader, term %d", s.Term)
 	case s.Leader != 0:
 		return fmt.Sprintf("following leader %s, term %d", membership.FormatID(s.Leader), s.Term)
@@ -103,8 +119,16 @@ func (m *Member) Condition() string {
 	return "no leader"
 }
 
-// Revision returns the current revision. Error: errs.ErrStopped.
-func (m *Member) Revision() (now int64, err error) { return m.store.Revision() }
+// IsLearner reports whether this member has no vote.
+func (m *Member) IsLearner() bool { return m.Store.Cluster().IsLearner(m.ID) }
 
-// RaftStatus returns raft's own status, for diagnosis.
-func (m *Member) RaftStatus() raft.Status { return m.node.Status() }
+// ReportVersions returns the body of GET /version. The cluster version is "not_decided" until the leader has set it.
+func (m *Member) ReportVersions() peerhttp.Versions {
+	cluster := cmp.Or(m.Store.Cluster().Version(), "not_decided")
+	return peerhttp.Versions{Server: version.API, Cluster: cluster, Storage: m.Store.StorageVersion()}
+}
+
+// ServeVersion serves GET /version.
+func (m *Member) ServeVersion(w http.ResponseWriter, r *http.Request) {
+	(&peerhttp.Server{Versions: m.ReportVersions}).ServeVersion(w, r)
+}

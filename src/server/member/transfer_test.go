@@ -21,7 +21,7 @@ import (
 func receiveOwnSnapshot(t *testing.T, m *Member) *raftpb.Snapshot {
 	t.Helper()
 	w := NewWithT(t)
-	snapshot, out, err := m.store.Snapshot()
+	snapshot, out, err := m.Store.Snapshot()
 	w.Expect(err).NotTo(HaveOccurred())
 	_, err = m.dir.Snaps.SaveDB(out, snapshot.GetMetadata().GetIndex())
 	w.Expect(err).NotTo(HaveOccurred())
@@ -50,7 +50,7 @@ func TestSentDatabaseMatchesTheSnapshotIndex(t *testing.T) {
 			})
 		}
 		for i := range 40 {
-			snapshot, out, err := m.store.Snapshot()
+			snapshot, out, err := m.Store.Snapshot()
 			w.Expect(err).NotTo(HaveOccurred())
 			path := filepath.Join(t.TempDir(), fmt.Sprint(i))
 			f, err := os.Create(path)
@@ -75,7 +75,7 @@ func TestSentDatabaseMatchesTheSnapshotIndex(t *testing.T) {
 func (m *Member) install(t *testing.T, snapshot *raftpb.Snapshot) (err error) {
 	t.Helper()
 	// Only the apply loop may use the applier. It is idle once it has reported the last committed entry to raft.
-	NewWithT(t).Eventually(func() bool { s := m.node.Status(); return s.Applied == s.HardState.GetCommit() }, soon).Should(BeTrue())
+	NewWithT(t).Eventually(func() bool { s := m.Node.Status(); return s.Applied == s.HardState.GetCommit() }, soon).Should(BeTrue())
 	m.applier.OnFatal = func(fatal error) { err = fatal }
 	m.applier.Install(snapshot)
 	return err
@@ -85,7 +85,7 @@ func (m *Member) install(t *testing.T, snapshot *raftpb.Snapshot) (err error) {
 func startIdle(t *testing.T, cfg *config.Config) *Member {
 	t.Helper()
 	m := startReady(t, cfg)
-	NewWithT(t).Eventually(m.store.StorageVersion, soon).ShouldNot(BeEmpty())
+	NewWithT(t).Eventually(m.Store.StorageVersion, soon).ShouldNot(BeEmpty())
 	m.put(t, "a", "1")
 	return m
 }
@@ -99,9 +99,9 @@ func TestInstallDoesNotDisturbOtherTransfers(t *testing.T) {
 	w := NewWithT(t)
 	m := startIdle(t, wallClockConfig(t))
 	snapshot := receiveOwnSnapshot(t, m)
-	_, out, err := m.store.Snapshot()
+	_, out, err := m.Store.Snapshot()
 	w.Expect(err).NotTo(HaveOccurred())
-	unfinished := filepath.Join(m.cfg.SnapDir(), "tmp-9-0000000000000063.snap.db.part")
+	unfinished := filepath.Join(m.Config.SnapDir(), "tmp-9-0000000000000063.snap.db.part")
 	w.Expect(os.WriteFile(unfinished, nil, 0o600)).To(Succeed())
 
 	w.Expect(m.install(t, snapshot)).To(Succeed())
@@ -114,7 +114,7 @@ func TestInstallDoesNotDisturbOtherTransfers(t *testing.T) {
 	m.put(t, "a", "2")
 	m.Stop()
 
-	m = startReady(t, m.cfg)
+	m = startReady(t, m.Config)
 	w.Expect(unfinished).NotTo(BeAnExistingFile())
 	w.Expect(m.get(t, "a")).To(Equal("2"))
 }
@@ -125,14 +125,14 @@ func TestDamagedDatabaseIsNotInstalled(t *testing.T) {
 		w := NewWithT(t)
 		m := startIdle(t, singleConfig(t))
 		snapshot := receiveOwnSnapshot(t, m)
-		before, err := os.Stat(m.store.Path())
+		before, err := os.Stat(m.Store.Path())
 		w.Expect(err).NotTo(HaveOccurred())
 		path, err := m.dir.Snaps.DBPath(snapshot.GetMetadata().GetIndex())
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Expect(os.Truncate(path, 10_000)).To(Succeed())
 
 		w.Expect(m.install(t, snapshot)).To(MatchError(backend.ErrCorrupt))
-		after, err := os.Stat(m.store.Path())
+		after, err := os.Stat(m.Store.Path())
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Expect(os.SameFile(before, after)).To(BeTrue())
 	})
@@ -143,10 +143,10 @@ func TestNothingIsAppliedAfterAFailedInstall(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		m := startIdle(t, singleConfig(t))
-		applied := m.store.Applied.Load()
+		applied := m.Store.Applied.Load()
 		w.Expect(m.install(t, &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(applied + 5), Term: new(uint64(1))}})).NotTo(Succeed())
 		m.applier.Apply([]*raftpb.Entry{{Index: new(applied + 6), Term: new(uint64(1))}})
-		w.Expect(m.store.Applied.Load()).To(Equal(applied))
+		w.Expect(m.Store.Applied.Load()).To(Equal(applied))
 	})
 }
 
@@ -156,8 +156,8 @@ func TestMembershipChangeWhileStoppingIsLeftForTheNextStart(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
 		m := startIdle(t, singleConfig(t))
-		applied := m.store.Applied.Load()
-		m.node.Stop()
+		applied := m.Store.Applied.Load()
+		m.Node.Stop()
 		data, err := proto.Marshal(membership.AddChange(membership.Member{ID: 7, PeerURLs: []string{"http://127.0.0.1:2"}, IsLearner: true}))
 		w.Expect(err).NotTo(HaveOccurred())
 		a := m.applier
@@ -167,6 +167,6 @@ func TestMembershipChangeWhileStoppingIsLeftForTheNextStart(t *testing.T) {
 		})
 		index, _ := m.backend().Applied()
 		w.Expect(index).To(Equal(applied))
-		w.Expect(m.store.Applied.Load()).To(Equal(applied))
+		w.Expect(m.Store.Applied.Load()).To(Equal(applied))
 	})
 }

@@ -62,7 +62,7 @@ func TestMemberIsBroughtUpToDateBySnapshot(t *testing.T) {
 			c.start(t, late)
 			w.Expect(c.members[late].lastSnapshot()).To(BeNumerically(">=", 20))
 			w.Expect(c.members[late].hash(t)).To(Equal(from.hash(t)))
-			w.Expect(c.members[late].Members()).To(Equal(from.Members()))
+			w.Expect(c.members[late].Topology.Members()).To(Equal(from.Topology.Members()))
 			c.stop(late)
 		}
 		c.start(t, late)
@@ -81,7 +81,7 @@ func TestReadsWhileLeadershipMoves(t *testing.T) {
 		acknowledged := int64(0)
 		for n := range 20 {
 			if leads := c.leader(); leads >= 0 {
-				c.members[leads].node.TransferLeader(c.members[(leads+1+n%2)%3].id)
+				c.members[leads].Node.TransferLeader(c.members[(leads+1+n%2)%3].ID)
 			}
 			// A put that is forwarded to the departing leader may be lost.
 			for revision := int64(0); revision == 0; acknowledged = max(acknowledged, revision) {
@@ -112,14 +112,14 @@ func TestWithoutAQuorum(t *testing.T) {
 		c.stop(1)
 		c.stop(2)
 		m := c.members[0]
-		w.Eventually(m.node.Leader, soon).Should(BeZero())
+		w.Eventually(m.Node.Leader, soon).Should(BeZero())
 		w.Expect(m.get(t, "a")).To(Equal("1"))
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
 		w.Expect(m.ReadIndex(ctx)).To(MatchError(context.DeadlineExceeded))
 		w.Expect(m.Status().Leader).To(BeZero())
-		w.Expect(m.leadership.TimeoutError(time.Now())).To(MatchError(errs.ErrTimeout))
-		w.Expect(m.topology.QuorumConnected(time.Now())).To(BeFalse())
+		w.Expect(m.Leadership.TimeoutError(time.Now())).To(MatchError(errs.ErrTimeout))
+		w.Expect(m.Topology.QuorumConnected(time.Now())).To(BeFalse())
 		c.start(t, 1)
 		m.put(t, "a", "2")
 	})

@@ -44,7 +44,7 @@ func TestMigratedMemberWarnsOfV2Auth(t *testing.T) {
 		m := startWith(t, Options{Config: heldAt(t, legacy.Etcd35, nil), Logger: zap.New(core)})
 		w.Eventually(m.ready, soon).Should(BeClosed())
 		for warnings, enabled := range []string{"false", "true"} {
-			w.Expect(m.node.Propose(raftnode.Proposal{Data: v2Entry("PUT", "/2/enabled", enabled)})).To(Succeed())
+			w.Expect(m.Node.Propose(raftnode.Proposal{Data: v2Entry("PUT", "/2/enabled", enabled)})).To(Succeed())
 			m.put(t, "k", "later")
 			w.Expect(logs.FilterMessageSnippet(v2AuthWarning).Len()).To(Equal(warnings))
 		}

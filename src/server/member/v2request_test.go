@@ -44,7 +44,7 @@ func after35(t *testing.T, last func(learner uint64) [][]byte) (cfg *config.Conf
 	m := startReady(t, cfg)
 	m.awaitVersion(t, "3.7.0")
 	m.put(t, "k", "v")
-	added, _, err := m.AddMember(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
+	added, _, err := m.Reconfig.Add(soonCtx(t), []string{"http://127.0.0.1:2"}, true)
 	w.Expect(err).NotTo(HaveOccurred())
 	m.Stop()
 	appendTo(t, m, func(term, next uint64) (entries []*raftpb.Entry) {
@@ -69,10 +69,10 @@ func TestRequestsOfEtcd35(t *testing.T) {
 		})
 		for range 2 {
 			m := startReady(t, cfg)
-			w.Expect([]string{m.store.Cluster().Version(), m.store.StorageVersion()}).To(Equal([]string{"3.5.0", ""}), "the learner's version is unknown")
+			w.Expect([]string{m.Store.Cluster().Version(), m.Store.StorageVersion()}).To(Equal([]string{"3.5.0", ""}), "the learner's version is unknown")
 			w.Expect(m.get(t, "k")).To(Equal("v"))
-			w.Expect(m.Members()).To(HaveLen(2))
-			now, _ := m.store.Cluster().Member(learner)
+			w.Expect(m.Topology.Members()).To(HaveLen(2))
+			now, _ := m.Store.Cluster().Member(learner)
 			w.Expect(now).To(Equal(membership.Member{
 				ID: learner, Name: "old", PeerURLs: []string{"http://127.0.0.1:2"}, ClientURLs: []string{"http://127.0.0.1:3"}, IsLearner: true,
 			}))
@@ -127,7 +127,7 @@ func TestV2WriteLeavesTheMemberServing(t *testing.T) {
 		core, logs := observer.New(zap.WarnLevel)
 		m := startWith(t, Options{Config: cfg, Logger: zap.New(core)})
 		w.Eventually(m.ready, soon).Should(BeClosed())
-		w.Expect(m.node.Propose(raftnode.Proposal{Data: v2Entry("PUT", "/1/foo", "bar")})).To(Succeed())
+		w.Expect(m.Node.Propose(raftnode.Proposal{Data: v2Entry("PUT", "/1/foo", "bar")})).To(Succeed())
 		m.put(t, "k", "later")
 		expectV2Warning(t, logs)
 		m.Stop()
@@ -142,7 +142,7 @@ func TestV2KeyInASnapshotLeavesTheMemberServing(t *testing.T) {
 		c := canaryTrio(t)
 		c.stop(2)
 		for _, m := range c.members[:2] {
-			m.snapshots.Transmit = func(message *raftpb.Message, db io.ReadCloser, size int64) {
+			m.Snapshots.Transmit = func(message *raftpb.Message, db io.ReadCloser, size int64) {
 				var image struct {
 					Root struct{ Children map[string]json.RawMessage }
 				}

@@ -24,9 +24,9 @@ type watcher struct {
 
 func (m *Member) watch(t testing.TB, key, end string, start int64) *watcher {
 	t.Helper()
-	w := &watcher{stream: m.NewWatchStream()}
+	w := &watcher{stream: m.Store.Watches.NewStream()}
 	t.Cleanup(w.stream.Close)
-	err := m.View(func(s *apply.State) error {
+	err := m.Store.View(func(s *apply.State) error {
 		if w.next = start; start == 0 {
 			w.next = s.KV.Revision() + 1
 		}

@@ -76,21 +76,21 @@ func (*memberCollector) Describe(ch chan<- *prometheus.Desc) {
 func (c *memberCollector) Collect(ch chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), collectTimeout)
 	defer cancel()
-	o, f, m := emitter(ch), c.m.Figures(ctx), c.m.Meter()
-	o.raft(c.m.ID(), &f, m)
+	o, f, m := emitter(ch), c.m.Figures(ctx), c.m.Meter
+	o.raft(c.m.ID, &f, m)
 	o.requests(m)
 	o.storage(m)
 	o.watches(&f, m)
-	o.network(c.m.ID(), m)
+	o.network(c.m.ID, m)
 	o.quoin(&f, m)
-	o.memory(&f, c.m.Budget().Stats())
+	o.memory(&f, c.m.Budget.Stats())
 	if c.connections != nil {
 		o.connections(c.connections())
 	}
 	o.count(auditLines, c.audits.Lines())
 	o.count(auditLost, c.audits.Lost())
 	if f.State != nil {
-		o.members(c.m.ID(), f.State)
+		o.members(c.m.ID, f.State)
 		o.storeState(f.State)
 		o.quoinState(f.State)
 	}

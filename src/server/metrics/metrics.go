@@ -19,6 +19,7 @@ import (
 	"quoin.dev/server/audit"
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/limits/connlimit"
+	"quoin.dev/server/internal/safety/repair"
 	"quoin.dev/server/member"
 	"quoin.dev/server/rpc"
 )
@@ -29,7 +30,7 @@ type Options struct {
 	// Member is nil while a repair or a wait keeps the member from starting. Calls may then be nil too.
 	Member  *member.Member
 	Calls   *rpc.Meter
-	Repairs *member.RepairTracker // may be nil
+	Repairs *repair.Tracker // may be nil
 	Checks  *Checks
 	// Certificates lists the certificates, CAs and CRLs in use. It is nil if the ports use none.
 	Certificates func() []Certificate
@@ -57,7 +58,7 @@ func Handler(o Options) http.Handler {
 		r.MustRegister(absentMember{o.Repairs, cmp.Or(o.Calls, new(rpc.Meter))})
 	} else {
 		r.MustRegister(
-			newConstants(o.Config, o.Member.ID()),
+			newConstants(o.Config, o.Member.ID),
 			&memberCollector{m: o.Member, audits: o.Audit, connections: o.Connections},
 			newCalls(o.Calls),
 		)

@@ -34,7 +34,7 @@ func TestOneMember(t *testing.T) {
 	w.Expect(before.of("etcd_server_is_leader")).To(BeEquivalentTo(1))
 	w.Expect(before.of("etcd_server_is_learner")).To(BeZero())
 	w.Expect(before.of("etcd_server_leader_changes_seen_total")).To(BeEquivalentTo(1))
-	w.Expect(before.of("etcd_server_id", "server_id", membership.FormatID(s.Member.ID()))).To(BeEquivalentTo(1))
+	w.Expect(before.of("etcd_server_id", "server_id", membership.FormatID(s.Member.ID))).To(BeEquivalentTo(1))
 	w.Expect(before.of("etcd_server_feature_enabled")).To(BeNumerically(">=", 4))
 	w.Expect(before.of("etcd_debugging_server_alarms")).To(BeEquivalentTo(-1), "no alarm, no series")
 
@@ -194,7 +194,7 @@ func TestLimits(t *testing.T) {
 		}
 		return scrape(t, s).of("quoin_requests_refused_total", "reason", "no_space")
 	}, "60s").Should(BeNumerically(">", 0))
-	awaitMetric(t, s, 1, "etcd_debugging_server_alarms", "alarm_type", "NOSPACE", "server_id", membership.FormatID(s.Member.ID()))
+	awaitMetric(t, s, 1, "etcd_debugging_server_alarms", "alarm_type", "NOSPACE", "server_id", membership.FormatID(s.Member.ID))
 }
 
 // Three members: who leads, the way between them, and a snapshot for the one that was away.
@@ -216,7 +216,7 @@ func TestThreeMembers(t *testing.T) {
 	w.Eventually(leader, "30s").Should(BeNumerically(">=", 0))
 	at := leader()
 	away, other := (at+1)%3, (at+2)%3
-	id := func(i int) string { return membership.FormatID(servers[i].Member.ID()) }
+	id := func(i int) string { return membership.FormatID(servers[i].Member.ID) }
 	first := scrape(t, servers[at]).of("etcd_server_leader_changes_seen_total")
 
 	awaitMetric(t, servers[at], 3, "etcd_network_known_peers", "Local", id(at))
@@ -244,7 +244,7 @@ func TestThreeMembers(t *testing.T) {
 	awaitMetric(t, servers[away], BeNumerically(">", 0), "etcd_snap_db_save_total_duration_seconds")
 	awaitMetric(t, servers[at], 0, "quoin_raft_follower_lag_entries", "remote", gone)
 
-	w.Eventually(func() error { return servers[at].Member.MoveLeader(t.Context(), servers[other].Member.ID()) }, "30s").Should(Succeed())
+	w.Eventually(func() error { return servers[at].Member.Leadership.Move(t.Context(), servers[other].Member.ID) }, "30s").Should(Succeed())
 	awaitMetric(t, servers[at], 0, "etcd_server_is_leader")
 	awaitMetric(t, servers[at], BeNumerically(">", first), "etcd_server_leader_changes_seen_total")
 	awaitMetric(t, servers[other], 1, "etcd_server_is_leader")

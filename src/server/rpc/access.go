@@ -113,7 +113,7 @@ type access struct{ identity }
 
 // check performs the authorization that does not depend on the keys in the request. It returns the caller if it needed to know it.
 func (a access) check(ctx context.Context, method string, request any) (auth.Identity, error) {
-	if !a.m.Auth().Enabled() {
+	if !a.m.Store.Auth.View().Enabled() {
 		return auth.Identity{}, nil
 	}
 	r := ruleOf(method, request)
@@ -125,11 +125,11 @@ func (a access) check(ctx context.Context, method string, request any) (auth.Ide
 		return who, err
 	}
 	if r == anyUser {
-		return who, a.m.Permit(ctx, who, (*auth.View).Anyone)
+		return who, a.m.Access.Permit(ctx, who, (*auth.View).Anyone)
 	}
-	err = a.m.Permit(ctx, who, (*auth.View).Root)
+	err = a.m.Access.Permit(ctx, who, (*auth.View).Root)
 	if err == nil && changesCluster(method) {
-		err = a.m.Confirm(ctx, who)
+		err = a.m.Access.Confirm(ctx, who)
 	}
 	return who, err
 }

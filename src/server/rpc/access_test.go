@@ -383,7 +383,7 @@ func TestEveryMethodAsksWho(t *testing.T) {
 	} {
 		asked[method] = true
 	}
-	for name, service := range NewServer(g.m, Options{}).GetServiceInfo() {
+	for name, service := range newGRPCServer(g.m, Options{}).GetServiceInfo() {
 		for _, method := range service.Methods {
 			full := "/" + name + "/" + method.Name
 			if _, known := rules[full]; !known || !asked[full] {

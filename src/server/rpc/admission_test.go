@@ -80,7 +80,7 @@ var paths = map[string]Options{"own": {}, "standard": {Additional: []grpc.Server
 
 func newAdmission(m *member.Member) *admission {
 	return &admission{
-		b: m.Budget(), unknown: m.Budget().NewClient(nil), top: newTop(identity{m: m}), maxMessageBytes: largeKeyBytes,
+		b: m.Budget, unknown: m.Budget.NewClient(nil), top: newTop(identity{m: m}), maxMessageBytes: largeKeyBytes,
 		streams: map[string]budget.Kind{pb.Maintenance_Snapshot_FullMethodName: budget.Stream, pb.Watch_Watch_FullMethodName: budget.Watch},
 	}
 }
@@ -155,7 +155,7 @@ func TestCallsAreChargedWithTheirLifetime(t *testing.T) {
 
 func TestCallsThatCannotBeAdmittedOrEncodedFail(t *testing.T) {
 	simulate(t, func(t *testing.T, w *WithT, s *served) {
-		a, closed := newAdmission(s.m), s.m.Budget().NewClient(nil)
+		a, closed := newAdmission(s.m), s.m.Budget.NewClient(nil)
 		closed.Close()
 		call := func(ctx context.Context) []error {
 			handler := func(any, context.Context, func(any) error, grpc.UnaryServerInterceptor) (any, error) {
@@ -191,7 +191,7 @@ func TestLargeRequestsWaitForMemoryAndMessagesAreCounted(t *testing.T) {
 			get := &pb.RangeRequest{Key: key}
 			chunk := &pb.RangeStreamResponse{RangeResponse: s.collect(t, get)[0]}
 			w.Expect(s.used(budget.LargeRequests)+s.used(budget.LargeResponses)).To(BeZero(), name)
-			w.Expect(s.m.Budget().Clients()).To(BeEmpty(), name)
+			w.Expect(s.m.Budget.Clients()).To(BeEmpty(), name)
 
 			w.Expect(o.Meter.ReceivedBytes.Load()).To(BeEquivalentTo(request.SizeVT()+get.SizeVT()), name)
 			w.Expect(o.Meter.SentBytes.Load()).To(BeEquivalentTo(response.SizeVT()+chunk.SizeVT()), name)
@@ -243,7 +243,7 @@ func TestUnreadResponseIsResetWhenMemoryIsShort(t *testing.T) {
 		w.Expect(s.used(budget.LargeResponses)).To(BeNumerically(">", largeKeyBytes/2))
 		connections := s.used(budget.Connections)
 
-		w.Expect(starve(s.m.Budget(), 20, func() {})).To(BeEquivalentTo(1))
+		w.Expect(starve(s.m.Budget, 20, func() {})).To(BeEquivalentTo(1))
 		w.Expect(s.used(budget.LargeResponses)).To(BeZero())
 		w.Expect(connections-s.used(budget.Connections)).To(BeNumerically("<", budget.ConnectionBytes), "the connection stays open")
 		w.Expect(unread.Recv()).Error().To(MatchError(ContainSubstring("RST_STREAM")))
@@ -270,9 +270,9 @@ func TestOnlyTheGatewayChargesCallsToItsRelays(t *testing.T) {
 				if gateway {
 					dial = connectAsGateway
 				}
-				s := &served{m: s.m, conn: dial(t, NewServer(s.m, o))}
+				s := &served{m: s.m, conn: dial(t, newGRPCServer(s.m, o))}
 				kv := pb.NewKVClient(s.conn)
-				relay, err := s.m.Budget().NewClient(nil).NewRelay(budget.Unary, idleCall{})
+				relay, err := s.m.Budget.NewClient(nil).NewRelay(budget.Unary, idleCall{})
 				w.Expect(err).NotTo(HaveOccurred())
 				ctx := metadata.AppendToOutgoingContext(t.Context(), budget.TicketKey, "expired", budget.TicketKey, relay.Ticket())
 				request := &pb.PutRequest{Key: key, Value: make([]byte, largeKeyBytes/2)}

@@ -31,7 +31,7 @@ func (s *authServer) readView(ctx context.Context, allowed func(*auth.View, auth
 	if err != nil {
 		return nil, err
 	}
-	v := s.m.Auth()
+	v := s.m.Store.Auth.View()
 	return v, allowed(v, who)
 }
 
@@ -52,17 +52,17 @@ func (s *authServer) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest) (*
 	if err := s.m.ReadIndex(ctx); err != nil {
 		return nil, toWire(err)
 	}
-	v := s.m.Auth()
+	v := s.m.Store.Auth.View()
 	header, err := s.header(nil)
 	return reply(&pb.AuthStatusResponse{Header: header, Enabled: v.Enabled(), AuthRevision: v.Revision()}, err)
 }
 
 // Authenticate checks a password and returns a token.
 func (s *authServer) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
-	token, err := s.m.Authenticate(ctx, r.Name, r.Password)
+	token, err := s.m.Access.Authenticate(ctx, r.Name, r.Password)
 	// etcd's client logs in before it reopens a watch, also if that is not needed, and closes the watch after a timeout.
 	timedOut := err != nil && toWire(err) == rpctypes.ErrGRPCTimeout
-	if timedOut && clientOf(ctx) == redirect.EtcdClient && s.m.Redirects().Enabled() && !s.m.Auth().Enabled() {
+	if timedOut && clientOf(ctx) == redirect.EtcdClient && s.m.Redirects.Enabled() && !s.m.Store.Auth.View().Enabled() {
 		err = auth.ErrAuthNotEnabled // its watch may have been moved
 	}
 	header, err := s.header(err)
@@ -76,7 +76,7 @@ func (s *authServer) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*pb
 	}
 	who, err := s.caller(ctx)
 	if err == nil {
-		err = s.m.AddUser(ctx, who, r)
+		err = s.m.Access.AddUser(ctx, who, r)
 	}
 	header, err := s.header(err)
 	return reply(&pb.AuthUserAddResponse{Header: header}, err)
@@ -113,7 +113,7 @@ func (s *authServer) UserDelete(ctx context.Context, r *pb.AuthUserDeleteRequest
 func (s *authServer) UserChangePassword(ctx context.Context, r *pb.AuthUserChangePasswordRequest) (*pb.AuthUserChangePasswordResponse, error) {
 	who, err := s.caller(ctx)
 	if err == nil {
-		err = s.m.ChangePassword(ctx, who, r)
+		err = s.m.Access.ChangePassword(ctx, who, r)
 	}
 	header, err := s.header(err)
 	return reply(&pb.AuthUserChangePasswordResponse{Header: header}, err)

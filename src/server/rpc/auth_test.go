@@ -19,7 +19,7 @@ func TestUsersAndRolesAreListedAsTheyWereChanged(t *testing.T) {
 	simulate(t, func(t *testing.T, w *WithT, s *served) {
 		g := s.guard(t)
 		a, ctx := pb.NewAuthClient(s.conn), g.as(t, root)
-		revision, _ := s.m.Revision()
+		revision, _ := s.m.Store.Revision()
 		current := HaveField("Header.Revision", revision)
 		w.Expect(a.UserList(ctx, &pb.AuthUserListRequest{})).To(And(current, HaveField("Users", ConsistOf(bare, limited, root))))
 		w.Expect(a.RoleList(ctx, &pb.AuthRoleListRequest{})).To(And(current, HaveField("Roles", ContainElement("some"))))

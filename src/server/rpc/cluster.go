@@ -8,6 +8,7 @@ import (
 
 	"quoin.dev/pkg/types"
 	"quoin.dev/server/member"
+	"quoin.dev/storage/state/auth"
 	"quoin.dev/storage/state/membership"
 )
 
@@ -24,12 +25,12 @@ func (s *clusterServer) MemberList(ctx context.Context, r *pb.MemberListRequest)
 		}
 	}
 	// Measured first, because a flood of calls would otherwise build all their lists before any is charged.
-	if hold, bytes := holdOf(ctx), listBytes(s.m.Members()); !hold.Extend(bytes) {
+	if hold, bytes := holdOf(ctx), listBytes(s.m.Topology.Members()); !hold.Extend(bytes) {
 		if err := hold.Reserve(ctx, bytes); err != nil {
 			return nil, toWire(err)
 		}
 	}
-	return &pb.MemberListResponse{Header: s.m.Header(0), Members: memberList(s.m.Members())}, nil
+	return &pb.MemberListResponse{Header: s.m.Header(0), Members: memberList(s.m.Topology.Members())}, nil
 }
 
 // listBytes estimates the memory of a member list while it is built and encoded.
@@ -50,7 +51,7 @@ func (s *clusterServer) MemberAdd(ctx context.Context, r *pb.MemberAddRequest) (
 	if err != nil {
 		return nil, err
 	}
-	added, all, err := s.m.AddMember(ctx, urls, r.IsLearner)
+	added, all, err := s.m.Reconfig.Add(ctx, urls, r.IsLearner)
 	if err != nil {
 		return nil, toWire(err)
 	}
@@ -58,7 +59,7 @@ func (s *clusterServer) MemberAdd(ctx context.Context, r *pb.MemberAddRequest) (
 }
 
 func (s *clusterServer) MemberRemove(ctx context.Context, r *pb.MemberRemoveRequest) (*pb.MemberRemoveResponse, error) {
-	left, err := s.m.RemoveMember(ctx, r.ID)
+	left, err := s.m.Reconfig.Remove(ctx, r.ID)
 	if err != nil {
 		return nil, toWire(err)
 	}
@@ -71,7 +72,7 @@ func (s *clusterServer) MemberUpdate(ctx context.Context, r *pb.MemberUpdateRequ
 	if err != nil {
 		return nil, err
 	}
-	all, err := s.m.UpdateMember(ctx, r.ID, urls)
+	all, err := s.m.Reconfig.Update(ctx, r.ID, urls)
 	if err != nil {
 		return nil, toWire(err)
 	}
@@ -80,7 +81,7 @@ func (s *clusterServer) MemberUpdate(ctx context.Context, r *pb.MemberUpdateRequ
 
 func (s *clusterServer) MemberPromote(ctx context.Context, r *pb.MemberPromoteRequest) (*pb.MemberPromoteResponse, error) {
 	// The access check has accepted these credentials, so the common name counts if there is no token.
-	all, err := s.m.PromoteMemberFor(ctx, member.Credentials{Token: tokenOf(ctx), CommonName: commonName(ctx)}, r.ID)
+	all, err := s.m.Reconfig.Promote(ctx, auth.Credentials{Token: tokenOf(ctx), CommonName: commonName(ctx)}, r.ID)
 	if err != nil {
 		return nil, toWire(err)
 	}

@@ -19,7 +19,7 @@ func TestMembershipChangesReturnTheNewMembers(t *testing.T) {
 		w.Expect(err).NotTo(HaveOccurred())
 		id := added.Member.ID
 		learnerAt := func(urls ...string) OmegaMatcher {
-			return ConsistOf(HaveField("ID", s.m.ID()), And(HaveField("ID", id), HaveField("IsLearner", true), HaveField("PeerURLs", urls)))
+			return ConsistOf(HaveField("ID", s.m.ID), And(HaveField("ID", id), HaveField("IsLearner", true), HaveField("PeerURLs", urls)))
 		}
 		w.Expect(added.Members).To(learnerAt(first, second))
 		w.Expect(c.MemberAdd(ctx, add)).Error().To(HaveOccurred())
@@ -32,7 +32,7 @@ func TestMembershipChangesReturnTheNewMembers(t *testing.T) {
 		w.Expect(update(404, first)).Error().To(MatchError(rpctypes.ErrGRPCMemberNotFound))
 		w.Expect(c.MemberPromote(ctx, &pb.MemberPromoteRequest{ID: id})).Error().To(HaveOccurred(), "it has not started")
 
-		w.Expect(c.MemberRemove(ctx, &pb.MemberRemoveRequest{ID: id})).To(HaveField("Members", ConsistOf(HaveField("ID", s.m.ID()))))
+		w.Expect(c.MemberRemove(ctx, &pb.MemberRemoveRequest{ID: id})).To(HaveField("Members", ConsistOf(HaveField("ID", s.m.ID))))
 		w.Expect(c.MemberRemove(ctx, &pb.MemberRemoveRequest{ID: id})).Error().To(MatchError(rpctypes.ErrGRPCMemberNotFound))
 	})
 }

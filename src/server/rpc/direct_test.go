@@ -23,7 +23,7 @@ import (
 
 func TestWhichCallsTakeTheConnection(t *testing.T) {
 	w, g := NewWithT(t), guard(t)
-	server, shortcut := NewServerWithShortcut(g.m, Options{})
+	server, shortcut := NewServer(g.m, Options{})
 	conn := connectAsGateway(t, server)
 	takesIt := func(ctx context.Context, method string) (sent bool) {
 		send := func(context.Context, string, any, any, *grpc.ClientConn, ...grpc.CallOption) error {
@@ -70,7 +70,7 @@ func TestPanicOfADirectCallEndsTheProcess(t *testing.T) {
 func TestDirectCallsLookLikeThoseOverTheConnection(t *testing.T) {
 	simulate(t, func(t *testing.T, w *WithT, s *served) {
 		g := s.guard(t)
-		server, shortcut := NewServerWithShortcut(s.m, Options{})
+		server, shortcut := NewServer(s.m, Options{})
 		conn := connectAsGateway(t, server)
 		remote := func(ctx context.Context, method string, in, out any, _ *grpc.ClientConn, options ...grpc.CallOption) error {
 			return conn.Invoke(ctx, method, in, out, options...)

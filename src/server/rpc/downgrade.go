@@ -18,11 +18,11 @@ func (s *maintenanceServer) Downgrade(ctx context.Context, r *pb.DowngradeReques
 	var err error
 	switch r.Action {
 	case pb.DowngradeRequest_VALIDATE:
-		cluster, err = s.m.ValidateDowngrade(ctx, r.Version)
+		cluster, err = s.m.Versions.ValidateDowngrade(ctx, r.Version)
 	case pb.DowngradeRequest_ENABLE:
-		cluster, err = s.m.EnableDowngrade(ctx, r.Version)
+		cluster, err = s.m.Versions.EnableDowngrade(ctx, r.Version)
 	case pb.DowngradeRequest_CANCEL:
-		cluster, err = s.m.CancelDowngrade(ctx)
+		cluster, err = s.m.Versions.CancelDowngrade(ctx)
 	default:
 		return nil, errUnknownMethod
 	}

@@ -14,7 +14,7 @@ func TestDowngrade(t *testing.T) {
 	w := NewWithT(t)
 	s := serve(t, nil)
 	maintenance := pb.NewMaintenanceClient(s.conn)
-	w.Eventually(func() string { return s.m.Versions().Cluster }, "20s").Should(Equal("3.7.0"))
+	w.Eventually(func() string { return s.m.ReportVersions().Cluster }, "20s").Should(Equal("3.7.0"))
 	put := s.put(t, "a", "1")
 	begun := false // from then on the cluster may go down at any time
 	for _, tt := range []struct {
@@ -40,6 +40,6 @@ func TestDowngrade(t *testing.T) {
 		w.Expect(r.Version).To(Or(Equal("3.7"), And(Equal("3.6"), Satisfy(func(string) bool { return begun }))))
 		begun = begun || tt.action == pb.DowngradeRequest_ENABLE
 		w.Expect(r.Header.Revision).To(Equal(put.Header.Revision))
-		w.Expect(r.Header.MemberId).To(Equal(s.m.ID()))
+		w.Expect(r.Header.MemberId).To(Equal(s.m.ID))
 	}
 }

@@ -173,7 +173,7 @@ func TestLeaderWritesOnlyNewValuesAndWithdrawsIfThatFails(t *testing.T) {
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Expect(won.Header.GetRevision()).To(Equal(won.Leader.Rev))
 		w.Expect(elections.Campaign(t.Context(), campaign)).Error().To(Succeed())
-		w.Expect(s.m.Revision()).To(Equal(won.Leader.Rev), "the same value is not written again")
+		w.Expect(s.m.Store.Revision()).To(Equal(won.Leader.Rev), "the same value is not written again")
 
 		proclaim := &v3electionpb.ProclaimRequest{Leader: won.Leader, Value: []byte("second")}
 		w.Expect(elections.Proclaim(t.Context(), proclaim)).To(HaveField("Header.Revision", won.Leader.Rev+1))

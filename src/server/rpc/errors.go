@@ -15,7 +15,6 @@ import (
 	"quoin.dev/server/internal/cluster/reconfig"
 	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/request/proposal"
-	"quoin.dev/server/member"
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/state/apply"
 	"quoin.dev/storage/state/auth"
@@ -88,7 +87,7 @@ var notEnoughStarted = status.Error(codes.Unknown, errs.ErrNotEnoughStarted.Erro
 var errDamaged = status.Error(codes.Unavailable, errs.ErrDamaged.Error())
 
 // errOutvoted is like errDamaged.
-var errOutvoted = status.Error(codes.Unavailable, member.ErrOutvoted.Error())
+var errOutvoted = status.Error(codes.Unavailable, errs.ErrOutvoted.Error())
 
 // toWire translates an error for the client; one that has a gRPC status already keeps it.
 func toWire(err error) error {
@@ -99,7 +98,7 @@ func toWire(err error) error {
 		return err
 	}
 	found := damage.As(err)
-	if found != nil && found.Kind == damage.Outvoted || errors.Is(err, member.ErrOutvoted) {
+	if found != nil && found.Kind == damage.Outvoted || errors.Is(err, errs.ErrOutvoted) {
 		return errOutvoted
 	}
 	if found != nil || errors.Is(err, errs.ErrDamaged) {

@@ -15,7 +15,6 @@ import (
 
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/request/proposal"
-	"quoin.dev/server/member"
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/state/apply"
 	"quoin.dev/storage/state/auth"
@@ -84,7 +83,7 @@ func TestErrorsLeaveAsPublished(t *testing.T) {
 func TestConditionsOfAMemberLetClientsRetryElsewhere(t *testing.T) {
 	w := NewWithT(t)
 	for cause, want := range map[error]error{
-		member.ErrOutvoted: errOutvoted, damage.Errorf(damage.Outvoted, "in a file"): errOutvoted,
+		errs.ErrOutvoted: errOutvoted, damage.Errorf(damage.Outvoted, "in a file"): errOutvoted,
 		errs.ErrDamaged: errDamaged, damage.Errorf(damage.WAL, "in a file"): errDamaged,
 	} {
 		w.Expect(toWire(fmt.Errorf("range: %w", cause))).To(MatchError(want), "%v", cause)

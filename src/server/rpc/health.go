@@ -33,12 +33,12 @@ func (h healthServer) Check(ctx context.Context, r *healthpb.HealthCheckRequest)
 // newHealth serves grpc.health.v1, which tells clients whether to use this member. It tracks the member's health until it stops.
 func newHealth(m *member.Member) healthServer {
 	h := health.NewServer()
-	reasons, changed := m.Health()
+	reasons, changed := m.Health.Reasons()
 	h.SetServingStatus("", servingStatus(reasons))
 	go func() {
 		for !slices.Contains(reasons, errs.ErrStopped) {
 			<-changed
-			reasons, changed = m.Health()
+			reasons, changed = m.Health.Reasons()
 			h.SetServingStatus("", servingStatus(reasons))
 		}
 	}()

@@ -35,20 +35,20 @@ type identity struct {
 	pinned *auth.Identity
 }
 
-// caller returns the identity behind a request. It is nearly free while authentication is off. Errors: those of Member.Identify
+// caller returns the identity behind a request. It is nearly free while authentication is off. Errors: those of access.Guard.Identify
 // and, if the caller is pinned, of View.Renew.
 func (i identity) caller(ctx context.Context) (auth.Identity, error) {
 	if i.pinned != nil {
-		return i.renew(ctx, i.m.Auth(), *i.pinned)
+		return i.renew(ctx, i.m.Store.Auth.View(), *i.pinned)
 	}
-	if !i.m.Auth().Enabled() {
+	if !i.m.Store.Auth.View().Enabled() {
 		return auth.Identity{}, nil
 	}
-	c := member.Credentials{Token: tokenOf(ctx)}
+	c := auth.Credentials{Token: tokenOf(ctx)}
 	if c.Token == "" && i.certificates {
 		c.CommonName = commonName(ctx)
 	}
-	who, err := i.m.Identify(ctx, c)
+	who, err := i.m.Access.Identify(ctx, c)
 	if i.audited {
 		noteUser(ctx, who.User)
 	}
@@ -102,6 +102,6 @@ func (i identity) header(err error) (*pb.ResponseHeader, error) {
 	if err != nil {
 		return nil, toWire(err)
 	}
-	now, err := i.m.Revision()
+	now, err := i.m.Store.Revision()
 	return i.m.Header(now), toWire(err)
 }

@@ -23,7 +23,7 @@ import (
 // have to show one, only if it was verified, never for what comes through a gateway, and never beside a token.
 func TestWhoSends(t *testing.T) {
 	g := guard(t)
-	revision := g.m.Auth().Revision()
+	revision := g.m.Store.Auth.View().Revision()
 	shown := func(verified bool) *peer.Peer {
 		leaf := &x509.Certificate{Subject: pkix.Name{CommonName: bare}}
 		state := tls.ConnectionState{PeerCertificates: []*x509.Certificate{leaf}}
@@ -88,7 +88,7 @@ func TestNobodyIsAskedWhileAuthenticationIsOff(t *testing.T) {
 		if _, err := check.check(ctx, "/etcdserverpb.KV/Put", nil); err != nil {
 			t.Error(err)
 		}
-		if err := s.m.Auth().Read(auth.Identity{}, []byte("k"), nil); err != nil {
+		if err := s.m.Store.Auth.View().Read(auth.Identity{}, []byte("k"), nil); err != nil {
 			t.Error(err)
 		}
 	})).To(BeZero())
@@ -116,7 +116,7 @@ func TestWriteInFlightIsRepeatedForItsUserWhenAuthenticationIsEnabled(t *testing
 			ctx := hookedContext{shown(t.Context(), user), sync.OnceFunc(enable)}
 			_, err := who.propose(ctx, &pb.InternalRaftRequest{Txn: txn(put("e"))})
 			w.Expect(toWire(err) == want).To(BeTrue(), "user %q got %v", user, err)
-			w.Expect(s.m.Auth().Enabled()).To(BeTrue())
+			w.Expect(s.m.Store.Auth.View().Enabled()).To(BeTrue())
 		}
 	})
 }

@@ -20,7 +20,7 @@ const maxProfileSeconds = 60
 
 // Settings implements usagepb.UsageServer.
 func (t *top) Settings(context.Context, *usagepb.SettingsRequest) (*usagepb.SettingsResponse, error) {
-	settings, response := t.who.m.Settings(), &usagepb.SettingsResponse{}
+	settings, response := t.who.m.Config.Changed(), &usagepb.SettingsResponse{}
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		response.Settings = append(response.Settings, &usagepb.Setting{Name: name, Value: usagepb.Redact(name, settings[name])})
 	}

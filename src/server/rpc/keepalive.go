@@ -88,21 +88,21 @@ func keepAliveEnd(err error) error {
 // renew renews leases and sends a response for each. It renews none unless the caller may write all of their keys.
 func (s *leaseServer) renew(ctx context.Context, client pb.Lease_LeaseKeepAliveServer, ids []lease.ID) error {
 	who, err := s.caller(ctx)
-	if errors.Is(err, auth.ErrAuthOldRevision) && s.m.Auth().MayBeCurrent(who) {
+	if errors.Is(err, auth.ErrAuthOldRevision) && s.m.Store.Auth.View().MayBeCurrent(who) {
 		err = nil // a restart must not cost a client its leases, and a renewal neither reads nor changes a key
 	}
 	if err != nil {
 		return toWire(err)
 	}
-	if err := s.m.Auth().Anyone(who); err != nil {
+	if err := s.m.Store.Auth.View().Anyone(who); err != nil {
 		return toWire(err)
 	}
 	for _, id := range ids {
-		if err := s.m.Auth().WriteLease(who, id, s.m.Attached()); err != nil {
+		if err := s.m.Store.Auth.View().WriteLease(who, id, s.m.Access); err != nil {
 			return toWire(err)
 		}
 	}
-	for i, r := range s.m.LeasesRenew(ctx, ids) {
+	for i, r := range s.m.Leases.RenewAll(ctx, ids) {
 		switch {
 		case errors.Is(r.Err, lease.ErrNotFound):
 			r.TTL = 0

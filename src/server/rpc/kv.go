@@ -100,7 +100,7 @@ func (s *kvServer) serveRange(ctx context.Context, hold *budget.Hold, r *pb.Rang
 	}
 	begun := monotonic()
 	if err := s.beforeRead(ctx, r.Serializable); err != nil {
-		s.m.Meter().Requests.Observe(member.KindRange, false, monotonic()-begun)
+		s.m.Meter.Requests.Observe(member.KindRange, false, monotonic()-begun)
 		return nil, toWire(err)
 	}
 	reading := begun
@@ -109,7 +109,7 @@ func (s *kvServer) serveRange(ctx context.Context, hold *budget.Hold, r *pb.Rang
 	}
 	who, err := s.mayRead(ctx, r.Key, r.RangeEnd)
 	if err != nil {
-		s.m.Meter().Requests.Observe(member.KindRange, false, monotonic()-begun)
+		s.m.Meter.Requests.Observe(member.KindRange, false, monotonic()-begun)
 		return nil, toWire(err)
 	}
 	reply := new(rangeReply)
@@ -118,8 +118,8 @@ func (s *kvServer) serveRange(ctx context.Context, hold *budget.Hold, r *pb.Rang
 		err = refused
 	}
 	ended := monotonic()
-	s.m.Meter().Requests.Observe(member.KindRange, err == nil, ended-begun)
-	s.m.Meter().Reads.Observe(member.KindRange, err == nil, ended-reading)
+	s.m.Meter.Requests.Observe(member.KindRange, err == nil, ended-begun)
+	s.m.Meter.Reads.Observe(member.KindRange, err == nil, ended-reading)
 	if err != nil {
 		reply.free()
 		return nil, toWire(err)
@@ -140,7 +140,7 @@ func (s *kvServer) beforeRead(ctx context.Context, serializable bool) error {
 func (s *kvServer) mayRead(ctx context.Context, key, end []byte) (auth.Identity, error) {
 	who, err := s.caller(ctx)
 	if err == nil {
-		err = s.m.Auth().Read(who, key, end)
+		err = s.m.Store.Auth.View().Read(who, key, end)
 	}
 	return who, err
 }

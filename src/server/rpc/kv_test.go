@@ -47,10 +47,10 @@ func TestReadsAreMeasuredByOutcome(t *testing.T) {
 		read(bare, &pb.RangeRequest{Key: key}, rpctypes.ErrGRPCPermissionDenied)
 		s.loseQuorum(t)
 		read(root, &pb.RangeRequest{Key: key}, rpctypes.ErrGRPCTimeout)
-		w.Expect(observations(s.m.Meter().Requests.Each)).To(Equal(map[string]uint64{
+		w.Expect(observations(s.m.Meter.Requests.Each)).To(Equal(map[string]uint64{
 			"Range true": 1, "Range false": 3, "ReadonlyTxn true": 1, "ReadonlyTxn false": 3, "RangeStream true": 1, "RangeStream false": 3,
 		}))
-		w.Expect(observations(s.m.Meter().Reads.Each)).To(Equal(map[string]uint64{"Range true": 1, "Range false": 1}))
+		w.Expect(observations(s.m.Meter.Reads.Each)).To(Equal(map[string]uint64{"Range true": 1, "Range false": 1}))
 	})
 }
 
@@ -82,7 +82,7 @@ func TestOnlyAPhysicalCompactionWaitsForTheDatabase(t *testing.T) {
 	simulate(t, func(t *testing.T, w *WithT, s *served) {
 		s.put(t, "k", strings.Repeat("v", largeKeyBytes))
 		request := &pb.InternalRaftRequest{DeleteRange: deleting("k", "l", true)}
-		unread, err := s.m.Propose(proposal.DeferReads(t.Context()), request) // pins the deleted value
+		unread, err := s.m.Proposer.Propose(proposal.DeferReads(t.Context()), request) // pins the deleted value
 		w.Expect(err).NotTo(HaveOccurred())
 		defer unread.Reads.Release()
 		compact := func(physical bool) error {

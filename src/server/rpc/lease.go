@@ -50,7 +50,7 @@ func (s *leaseServer) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLive
 			return nil, toWire(err)
 		}
 	}
-	response, err := s.m.LeaseTimeToLive(ctx, r)
+	response, err := s.m.Leases.TimeToLive(ctx, r)
 	switch {
 	case errors.Is(err, lease.ErrNotFound):
 		response = &pb.LeaseTimeToLiveResponse{ID: r.ID, TTL: -1}
@@ -73,7 +73,7 @@ const (
 // prepareKeys waits for the memory to list the keys of a lease. The leader lists them, but this member has about the same.
 func (s *leaseServer) prepareKeys(ctx context.Context, id lease.ID) error {
 	var cost mvcc.Cost
-	err := s.m.View(func(state *apply.State) error {
+	err := s.m.Store.View(func(state *apply.State) error {
 		state.Leases.EveryKey(id, func(key string) bool {
 			cost.Bytes += listedKeyBytes + 2*int64(len(key))
 			return true
@@ -89,7 +89,7 @@ func (s *leaseServer) prepareKeys(ctx context.Context, id lease.ID) error {
 	// The error may reveal the size of the keys.
 	who, denied := s.caller(ctx)
 	if denied == nil {
-		denied = s.m.Auth().ReadLease(who, id, s.m.Attached())
+		denied = s.m.Store.Auth.View().ReadLease(who, id, s.m.Access)
 	}
 	return cmp.Or(denied, err)
 }
@@ -98,7 +98,7 @@ func (s *leaseServer) prepareKeys(ctx context.Context, id lease.ID) error {
 func (s *leaseServer) mayRead(ctx context.Context, keys [][]byte) error {
 	who, err := s.caller(ctx)
 	if err == nil {
-		err = s.m.Auth().ReadKeys(who, keys)
+		err = s.m.Store.Auth.View().ReadKeys(who, keys)
 	}
 	return err
 }
@@ -106,7 +106,7 @@ func (s *leaseServer) mayRead(ctx context.Context, keys [][]byte) error {
 // LeaseLeases lists the leases that this member knows. It requires read permission for the keys of all leases.
 func (s *leaseServer) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (*pb.LeaseLeasesResponse, error) {
 	var cost mvcc.Cost
-	err := s.m.View(func(state *apply.State) error {
+	err := s.m.Store.View(func(state *apply.State) error {
 		cost.Bytes = listedLeaseBytes * int64(state.Leases.Len())
 		return nil
 	})
@@ -116,7 +116,7 @@ func (s *leaseServer) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest)
 	if err != nil {
 		return nil, toWire(err)
 	}
-	leases, revision, err := s.m.Leases()
+	leases, revision, err := s.m.Leases.List()
 	if err != nil {
 		return nil, toWire(err)
 	}
@@ -126,7 +126,7 @@ func (s *leaseServer) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest)
 	}
 	response := &pb.LeaseLeasesResponse{Header: s.m.Header(revision)}
 	for _, l := range leases {
-		if err := s.m.Auth().ReadLease(who, l.ID, s.m.Attached()); err != nil {
+		if err := s.m.Store.Auth.View().ReadLease(who, l.ID, s.m.Access); err != nil {
 			return nil, toWire(err)
 		}
 		response.Leases = append(response.Leases, &pb.LeaseStatus{ID: int64(l.ID)})

@@ -15,7 +15,7 @@ func TestLeasesAreListedUntilTheyAreRevoked(t *testing.T) {
 	simulate(t, func(t *testing.T, w *WithT, s *served) {
 		leases, ctx := pb.NewLeaseClient(s.conn), t.Context()
 		at := func(revision int64) OmegaMatcher {
-			return And(HaveField("Header.MemberId", s.m.ID()), HaveField("Header.Revision", revision))
+			return And(HaveField("Header.MemberId", s.m.ID), HaveField("Header.Revision", revision))
 		}
 		w.Expect(leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: 7, TTL: 60})).To(And(at(1), HaveField("TTL", int64(60))))
 		w.Expect(leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: 7, TTL: 60})).Error().To(MatchError(rpctypes.ErrGRPCLeaseExist))

@@ -60,7 +60,7 @@ func (s *maintenanceServer) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.
 }
 
 func (s *maintenanceServer) HashKV(_ context.Context, r *pb.HashKVRequest) (*pb.HashKVResponse, error) {
-	h, err := s.m.HashKV(r.Revision)
+	h, err := s.m.Store.HashKV(r.Revision)
 	if err != nil {
 		return nil, toWire(err)
 	}
@@ -73,7 +73,7 @@ func (s *maintenanceServer) HashKV(_ context.Context, r *pb.HashKVRequest) (*pb.
 }
 
 func (s *maintenanceServer) Hash(context.Context, *pb.HashRequest) (*pb.HashResponse, error) {
-	hash, revision, err := s.m.Hash()
+	hash, revision, err := s.m.Store.Hash()
 	if err != nil {
 		return nil, toWire(err)
 	}

@@ -25,7 +25,6 @@ import (
 
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/data/snapshotter"
-	"quoin.dev/server/member"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
 )
@@ -106,7 +105,7 @@ func TestManySnapshotDownloadsAreServed(t *testing.T) {
 	s := serve(t, nil)
 	s.put(t, "k", "v")
 	for range 40 {
-		db, err := s.m.OpenDatabase()
+		db, err := s.m.Snapshots.OpenDatabase()
 		w.Expect(err).NotTo(HaveOccurred())
 		defer db.Close()
 	}
@@ -167,7 +166,7 @@ func TestMaintenanceReportsSuccessAndFailure(t *testing.T) {
 	simulate(t, func(t *testing.T, w *WithT, s *served) {
 		maintenance, ctx := pb.NewMaintenanceClient(s.conn), t.Context()
 		w.Expect(maintenance.Defragment(ctx, &pb.DefragmentRequest{})).Error().To(Succeed())
-		w.Expect(maintenance.MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: s.m.ID()})).Error().To(Succeed())
+		w.Expect(maintenance.MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: s.m.ID})).Error().To(Succeed())
 		unknown := &pb.MoveLeaderRequest{TargetID: 404}
 		w.Expect(maintenance.MoveLeader(ctx, unknown)).Error().To(MatchError(rpctypes.ErrGRPCBadLeaderTransferee))
 
@@ -192,7 +191,7 @@ func TestSnapshotStopsWithoutMemoryOrAtTheFirstFailedSend(t *testing.T) {
 		}
 		w.Expect(status.Code(download())).To(Equal(status.Code(errBroken)))
 		call.hold.Release()
-		w.Expect(download()).To(MatchError(status.Error(codes.ResourceExhausted, member.ErrTooManySnapshots.Error())))
+		w.Expect(download()).To(MatchError(errTooManySnapshots))
 		w.Expect(sends).To(Equal(1))
 	})
 }

@@ -14,7 +14,6 @@ import (
 
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/data/snapshotter"
-	"quoin.dev/server/member"
 )
 
 const (
@@ -24,12 +23,16 @@ const (
 	snapshotBytes = 4 * snapshotBlobBytes
 )
 
+// errTooManySnapshots means that there is no memory for another download.
+var errTooManySnapshots = status.Error(codes.ResourceExhausted,
+	"etcdserver: too many snapshot downloads in progress; retry when one has finished")
+
 // Snapshot sends the database as it is now, and its SHA-256 in a message of its own at the end.
 func (s *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerStreamingServer[pb.SnapshotResponse]) error {
 	if !holdOf(stream.Context()).Keep(snapshotBytes) {
-		return status.Error(codes.ResourceExhausted, member.ErrTooManySnapshots.Error())
+		return errTooManySnapshots
 	}
-	db, err := s.m.OpenDatabase()
+	db, err := s.m.Snapshots.OpenDatabase()
 	if errors.Is(err, snapshotter.ErrNoData) || errors.Is(err, errs.ErrRejoining) {
 		return status.Error(codes.Unavailable, err.Error()) // clients retry, on another member if they know one
 	}
@@ -40,7 +43,7 @@ func (s *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream grpc.ServerSt
 }
 
 // sendDatabase sends db and then its checksum.
-func sendDatabase(db *member.Database, stream grpc.ServerStreamingServer[pb.SnapshotResponse]) error {
+func sendDatabase(db *snapshotter.Database, stream grpc.ServerStreamingServer[pb.SnapshotResponse]) error {
 	sum, left := sha256.New(), db.Size()
 	blob := make([]byte, snapshotBlobBytes)
 	for left > 0 {

@@ -26,7 +26,7 @@ func (s *kvServer) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingSe
 		return err
 	}
 	begun := time.Now()
-	defer func() { s.m.Meter().Requests.Observe(member.KindRangeStream, err == nil, time.Since(begun)) }()
+	defer func() { s.m.Meter.Requests.Observe(member.KindRangeStream, err == nil, time.Since(begun)) }()
 	ctx := stream.Context()
 	if err := s.beforeRead(ctx, r.Serializable); err != nil {
 		return toWire(err)

@@ -68,7 +68,7 @@ func ifAbsent(key string, then, otherwise *pb.RequestOp) *pb.TxnRequest {
 // otherCall returns the hold of another client's call.
 func (s *served) otherCall(t *testing.T) *budget.Hold {
 	h := new(budget.Hold)
-	NewWithT(t).Expect(s.m.Budget().NewClient(nil).Begin(h, budget.Unary, idleCall{})).To(Succeed())
+	NewWithT(t).Expect(s.m.Budget.NewClient(nil).Begin(h, budget.Unary, idleCall{})).To(Succeed())
 	t.Cleanup(h.Release)
 	return h
 }
@@ -80,7 +80,7 @@ func (idleCall) Reset() {}
 // takeMemory reserves all memory for large responses until the hold is released.
 func (s *served) takeMemory(t *testing.T) *budget.Hold {
 	h := s.otherCall(t)
-	NewWithT(t).Expect(h.Reserve(t.Context(), s.m.Budget().Stats().MaxResponseBytes-largeKeyBytes)).To(Succeed())
+	NewWithT(t).Expect(h.Reserve(t.Context(), s.m.Budget.Stats().MaxResponseBytes-largeKeyBytes)).To(Succeed())
 	return h
 }
 
@@ -106,9 +106,9 @@ func (s *served) takeTurns(t *testing.T) (release func()) {
 // queued starts a call and returns once it waits in a queue of the budget.
 func (s *served) queued(t *testing.T, call func() error) <-chan error {
 	t.Helper()
-	before, ended := s.m.Budget().Stats().Waiting, make(chan error, 1)
+	before, ended := s.m.Budget.Stats().Waiting, make(chan error, 1)
 	go func() { ended <- call() }()
-	NewWithT(t).Eventually(func() int { return s.m.Budget().Stats().Waiting }, "20s").Should(Equal(before + 1))
+	NewWithT(t).Eventually(func() int { return s.m.Budget.Stats().Waiting }, "20s").Should(Equal(before + 1))
 	return ended
 }
 
@@ -116,7 +116,7 @@ func (s *served) queued(t *testing.T, call func() error) <-chan error {
 func (s *served) expectNothingHeld(t *testing.T) {
 	t.Helper()
 	w := NewWithT(t)
-	w.Eventually(func() int64 { return s.m.Budget().Stats().UsedBytes[budget.LargeResponses] }, "20s").Should(BeZero())
+	w.Eventually(func() int64 { return s.m.Budget.Stats().UsedBytes[budget.LargeResponses] }, "20s").Should(BeZero())
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	w.Expect(s.kv.Compact(ctx, &pb.CompactionRequest{Revision: s.put(t, "last", "").Header.Revision, Physical: true})).Error().NotTo(HaveOccurred())
@@ -134,13 +134,13 @@ func TestAResponseThatCanNeverFitIsRefusedBeforeTheWrite(t *testing.T) {
 		w.Expect(status.Code(err)).To(Equal(codes.ResourceExhausted))
 		w.Expect(status.Convert(err).Message()).To(HavePrefix("etcdserver: the response exceeds the memory limit"))
 	}
-	before, _ := s.m.Revision()
+	before, _ := s.m.Store.Revision()
 	refused(s.kv.Range(ctx, all.GetRequestRange()))
 	refused(s.kv.Txn(ctx, txn(all)))
 	refused(s.kv.Txn(ctx, txn(append(gets, put("written"))...)))
 	refused(s.kv.Txn(ctx, txn(op(ifAbsent("none", all, one)))))
 	refused(s.kv.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte("large/"), RangeEnd: []byte("large0"), PrevKv: true}))
-	w.Expect(s.m.Revision()).To(Equal(before))
+	w.Expect(s.m.Store.Revision()).To(Equal(before))
 
 	skipped, err := s.kv.Txn(ctx, ifAbsent("none", one, all))
 	w.Expect(err).NotTo(HaveOccurred(), "the branch that does not fit does not run")
@@ -211,7 +211,7 @@ func TestAnErrorAfterTheWriteSaysSo(t *testing.T) {
 	err := <-ended
 	w.Expect(status.Code(err)).To(Equal(codes.ResourceExhausted))
 	w.Expect(err).To(MatchError(ContainSubstring("the request was applied at revision %d, but", flagged+1)))
-	w.Expect(s.m.Revision()).To(Equal(flagged + 1))
+	w.Expect(s.m.Store.Revision()).To(Equal(flagged + 1))
 	s.expectNothingHeld(t)
 }
 
@@ -326,13 +326,13 @@ func TestSplicedRepliesEqualCompleteResponses(t *testing.T) {
 		if n%40 == 39 {
 			request = &pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{Key: []byte("k"), RangeEnd: []byte("l"), PrevKv: true}}
 			reply, err = kv.serveDelete(t.Context(), hold, request.DeleteRange)
-		} else if validateTxn(request.Txn, s.m.MaxTxnOps()) != nil {
+		} else if validateTxn(request.Txn, int(s.m.Config.Limits.MaxTxnOps)) != nil {
 			continue
 		} else {
 			reply, err = kv.serveTxn(t.Context(), hold, request.Txn)
 		}
 		w.Expect(err).NotTo(HaveOccurred())
-		result, err := reference.m.Propose(t.Context(), request)
+		result, err := reference.m.Proposer.Propose(t.Context(), request)
 		w.Expect(err).NotTo(HaveOccurred())
 		w.Expect(result.Reads).To(BeNil())
 		want := result.Response.(proto.Message)
@@ -481,7 +481,7 @@ func TestAttemptsOfAReadShareTheirMemoryAndReturnTheirTurn(t *testing.T) {
 func TestOnlyLargeReservationsHaveAMarginAndNeedATurn(t *testing.T) {
 	simulate(t, func(t *testing.T, w *WithT, s *served) {
 		const mib = 1 << 20
-		small, most := s.otherCall(t).SmallBytes(), s.m.Budget().Stats().MaxResponseBytes
+		small, most := s.otherCall(t).SmallBytes(), s.m.Budget.Stats().MaxResponseBytes
 		for _, c := range []struct {
 			cost    mvcc.Cost
 			earlier int

@@ -11,6 +11,7 @@ import (
 
 	"quoin.dev/pkg/sleep"
 	"quoin.dev/server/internal/request/redirect"
+	"quoin.dev/server/member"
 )
 
 // errNotSent redirects a call: the client repeats it on another member, even if it is a write. So it must never be the result of a
@@ -33,7 +34,7 @@ type redirector struct {
 	tracker     redirect.Tracker
 }
 
-// memberState is implemented by member.Member.
+// memberState is what a redirector needs to know about its member.
 type memberState interface {
 	IsLearner() bool
 	NotFounded() error
@@ -42,6 +43,14 @@ type memberState interface {
 	ElectionTimeout() time.Duration
 	RequestTimeout() time.Duration
 }
+
+// liveMember implements memberState.
+type liveMember struct{ *member.Member }
+
+func (m liveMember) Starting() <-chan struct{}                { return m.Readiness.Starting() }
+func (m liveMember) Leaderless() (time.Time, <-chan struct{}) { return m.LeaderTracker.Leaderless() }
+func (m liveMember) ElectionTimeout() time.Duration           { return m.Config.Raft.ElectionTimeout }
+func (m liveMember) RequestTimeout() time.Duration            { return m.Config.RequestTimeout() }
 
 // verdicts is implemented by redirect.Monitor.
 type verdicts interface {

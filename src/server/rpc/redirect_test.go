@@ -89,7 +89,7 @@ func (r *redirector) put(ctx context.Context) error {
 func TestForwardedWriteIsNotRedirected(t *testing.T) {
 	w, m, v := NewWithT(t), serve(t, nil).m, newFakeVerdicts()
 	r, _ := newRedirector(v)
-	g := guards{r, &leaderGuard{leaderless: m.Leaderless}, access{identity{m: m}}}
+	g := guards{r, &leaderGuard{leaderless: m.LeaderTracker.Leaderless}, access{identity{m: m}}}
 	forwarded := 0
 	put := func() error {
 		info := &grpc.UnaryServerInfo{FullMethod: pb.KV_Put_FullMethodName}

@@ -29,7 +29,7 @@ func (i identity) renew(ctx context.Context, v *auth.View, who auth.Identity) (a
 
 // recheck authorizes an open call again.
 func (i identity) recheck(ctx context.Context, who auth.Identity, allowed func(*auth.View, auth.Identity) error) error {
-	v := i.m.Auth()
+	v := i.m.Store.Auth.View()
 	who, err := i.renew(ctx, v, who)
 	if err != nil {
 		return err
@@ -42,7 +42,7 @@ func (i identity) mayShow(ctx context.Context, who auth.Identity, allowed func(*
 	if i.pinned != nil {
 		return i.recheck(ctx, who, allowed)
 	}
-	return i.m.Auth().MayShow(who, allowed)
+	return i.m.Store.Auth.View().MayShow(who, allowed)
 }
 
 // rootStream sends only while its caller has the root role.
@@ -79,7 +79,7 @@ type watchGuard struct {
 // guardWatches keeps the watchers of a stream subject to allowed. The caller closes the guard.
 func (i identity) guardWatches(ctx context.Context, stream *watch.Stream, allowed watchRule) *watchGuard {
 	g := &watchGuard{ctx: ctx, identity: i, stream: stream, allowed: allowed}
-	g.follow(i.m.Auth())
+	g.follow(i.m.Store.Auth.View())
 	stream.GuardWith(g)
 	return g
 }
@@ -104,7 +104,7 @@ func (g *watchGuard) Admit(key, end []byte) error {
 
 // Changed implements watch.Guard.
 func (g *watchGuard) Changed() (watch.Check, error) {
-	v, earlier := g.identity.m.Auth(), g.checked
+	v, earlier := g.identity.m.Store.Auth.View(), g.checked
 	if v == earlier {
 		return nil, nil
 	}

@@ -180,7 +180,7 @@ func (a *administered) awaitLock(ctx context.Context) <-chan error {
 
 func (a *administered) waiters() (int64, error) {
 	ctx := a.t.Context()
-	if a.m.Auth().Enabled() {
+	if a.m.Store.Auth.View().Enabled() {
 		ctx = a.login(root)
 	}
 	r, err := a.kv.Range(ctx, &pb.RangeRequest{Key: []byte("e/"), RangeEnd: []byte("e0")})

@@ -86,7 +86,7 @@ func simulate(t *testing.T, test func(*testing.T, *WithT, *served)) {
 // serveInMemory is like serveMember, and works in simulated time.
 func serveInMemory(t *testing.T, m *member.Member, o Options, options ...grpc.DialOption) *served {
 	t.Helper()
-	conn := connect(t, NewServer(m, o), options...)
+	conn := connect(t, newGRPCServer(m, o), options...)
 	return &served{m: m, conn: conn, kv: pb.NewKVClient(conn)}
 }
 
@@ -129,15 +129,15 @@ func connectOver(
 // loseQuorum adds a voting member that never starts, and waits until the leader has stepped down. It needs simulated time.
 func (s *served) loseQuorum(t *testing.T) {
 	t.Helper()
-	_, _, err := s.m.AddMember(t.Context(), []string{"http://192.0.2.2:2380"}, false)
+	_, _, err := s.m.Reconfig.Add(t.Context(), []string{"http://192.0.2.2:2380"}, false)
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
-	time.Sleep(5 * s.m.ElectionTimeout())
+	time.Sleep(5 * s.m.Config.Raft.ElectionTimeout)
 }
 
 // used returns the memory that is charged for a use once the bubble is idle.
 func (s *served) used(u budget.Use) int64 {
 	synctest.Wait()
-	return s.m.Budget().Stats().UsedBytes[u]
+	return s.m.Budget.Stats().UsedBytes[u]
 }
 
 // scriptedStream is a stream whose client is a pair of functions.
@@ -157,7 +157,7 @@ func failing(err error) func(any) error { return func(any) error { return err } 
 // serveMember starts a server for m, which may have others.
 func serveMember(t *testing.T, m *member.Member, o Options) *served {
 	t.Helper()
-	w, server := NewWithT(t), NewServer(m, o)
+	w, server := NewWithT(t), newGRPCServer(m, o)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	w.Expect(err).NotTo(HaveOccurred())
 	ended := make(chan error, 1)
@@ -263,7 +263,7 @@ func TestHeaders(t *testing.T) {
 	s := serve(t, nil)
 	check := func(h *pb.ResponseHeader, revision int64) {
 		t.Helper()
-		w.Expect([]uint64{h.ClusterId, h.MemberId, h.RaftTerm}).To(Equal([]uint64{s.m.ClusterID(), s.m.ID(), s.m.Status().Term}))
+		w.Expect([]uint64{h.ClusterId, h.MemberId, h.RaftTerm}).To(Equal([]uint64{s.m.ClusterID, s.m.ID, s.m.Status().Term}))
 		w.Expect(h.Revision).To(Equal(revision))
 	}
 	check(s.put(t, "a", "1").Header, 2)
@@ -291,7 +291,7 @@ func TestHeaders(t *testing.T) {
 	st, err := m.Status(ctx, &pb.StatusRequest{})
 	w.Expect(err).NotTo(HaveOccurred())
 	check(st.Header, 4)
-	w.Expect(st.Leader).To(Equal(s.m.ID()))
+	w.Expect(st.Leader).To(Equal(s.m.ID))
 	w.Expect(st.Errors).To(BeEmpty())
 	h, err := m.HashKV(ctx, &pb.HashKVRequest{})
 	w.Expect(err).NotTo(HaveOccurred())
@@ -338,4 +338,10 @@ func TestRefusals(t *testing.T) {
 	w.Expect(status.Convert(err).Message()).To(Equal("etcdserver: server stopped"))
 	_, err = (&kvServer{identity: identity{m: s.m}}).Put(t.Context(), &pb.PutRequest{Key: key})
 	w.Expect(status.Convert(err).Message()).To(Equal("etcdserver: server stopped"))
+}
+
+// newGRPCServer is NewServer without the shortcut.
+func newGRPCServer(m *member.Member, o Options) *grpc.Server {
+	server, _ := NewServer(m, o)
+	return server
 }

@@ -77,29 +77,24 @@ type Options struct {
 }
 
 // NewServer returns a gRPC server with every service of m registered. The caller serves listeners with it and stops it.
-func NewServer(m *member.Member, o Options) *grpc.Server {
-	s, _ := NewServerWithShortcut(m, o)
-	return s
-}
-
-// NewServerWithShortcut is NewServer, and also returns jsonapi.Options.Shortcut. That is nil if an option needs gRPC to see every call.
-func NewServerWithShortcut(m *member.Member, o Options) (*grpc.Server, grpc.UnaryClientInterceptor) {
+// The interceptor is jsonapi.Options.Shortcut. It is nil if an option needs gRPC to see every call.
+func NewServer(m *member.Member, o Options) (*grpc.Server, grpc.UnaryClientInterceptor) {
 	if o.Meter == nil {
 		o.Meter = NewMeter(false)
 	}
 	who := identity{m: m, certificates: o.CertificatesName, audited: o.Audit != nil}
 	access := access{who}
 	admit := &admission{
-		b: m.Budget(), unknown: m.Budget().NewClient(nil), codec: countingCodec{m: o.Meter}, top: newTop(who),
+		b: m.Budget, unknown: m.Budget.NewClient(nil), codec: countingCodec{m: o.Meter}, top: newTop(who),
 		maxMessageBytes: int64(m.MaxRequestBytes() + OverheadBytes), streams: map[string]budget.Kind{}, finite: map[string]directMethod{},
 		standard: len(o.Additional) > 0, inflating: make(chan struct{}, runtime.GOMAXPROCS(0)),
 	}
-	audits := &auditor{log: o.Audit, revision: m.Revision}
-	redirects := &redirector{member: m, meter: o.Meter, noRedirects: o.NoRedirects || !m.Redirects().Enabled()}
-	leader := &leaderGuard{leaderless: m.Leaderless, election: m.ElectionTimeout(), moves: redirects.moves}
+	audits := &auditor{log: o.Audit, revision: m.Store.Revision}
+	redirects := &redirector{member: liveMember{m}, meter: o.Meter, noRedirects: o.NoRedirects || !m.Redirects.Enabled()}
+	leader := &leaderGuard{leaderless: m.LeaderTracker.Leaderless, election: m.Config.Raft.ElectionTimeout, moves: redirects.moves}
 	var leave func() context.Context
 	if !redirects.noRedirects {
-		redirects.monitor, leave = m.Redirects(), m.Redirects().Leave
+		redirects.monitor, leave = m.Redirects, m.Redirects.Leave
 	}
 	links := &chain{admit: admit, meter: o.Meter, audits: audits, guards: guards{redirects, leader, access}}
 	if o.Logger != nil {
@@ -142,7 +137,8 @@ func NewServerWithShortcut(m *member.Member, o Options) (*grpc.Server, grpc.Unar
 	pb.RegisterMaintenanceServer(admit, &maintenanceServer{identity: who})
 	pb.RegisterClusterServer(admit, &clusterServer{m: m})
 	pb.RegisterLeaseServer(admit, &leaseServer{identity: who})
-	pb.RegisterWatchServer(admit, &watchServer{identity: who, progress: m.WatchProgressInterval(), meter: o.Meter, audits: audits, top: admit.top})
+	progress := cmp.Or(m.Config.WatchProgressNotifyInterval, defaultProgressInterval)
+	pb.RegisterWatchServer(admit, &watchServer{identity: who, progress: progress, meter: o.Meter, audits: audits, top: admit.top})
 	pb.RegisterAuthServer(admit, &authServer{identity: who})
 	healthpb.RegisterHealthServer(admit, newHealth(m))
 	admit.top.register(admit)

@@ -51,7 +51,7 @@ func TestOptionsTakeEffect(t *testing.T) {
 func TestGatewayGetsNoShortcutIfGRPCMustSeeEveryCall(t *testing.T) {
 	simulate(t, func(t *testing.T, w *WithT, s *served) {
 		for i, o := range []Options{{MaxConcurrentStreams: 1}, {Tracing: new(payloads)}, paths["standard"]} {
-			server, shortcut := NewServerWithShortcut(s.m, o)
+			server, shortcut := NewServer(s.m, o)
 			server.Stop()
 			w.Expect(shortcut).To(BeNil(), "options %d", i)
 		}

@@ -51,7 +51,7 @@ func newTop(who identity) *top {
 
 func (t *top) register(s grpc.ServiceRegistrar) {
 	usagepb.RegisterUsageServer(s, t)
-	usagepb.RegisterRepairServer(s, repairs{acknowledge: t.who.m.Acknowledge})
+	usagepb.RegisterRepairServer(s, repairs{acknowledge: t.who.m.Repairs.Acknowledge})
 }
 
 // observe accounts for a unary call, whose response is nil if it failed, or for messages of a stream. On a stream, a call with a

@@ -229,7 +229,7 @@ func TestOverloadEndsSomeTimeAfterAShortage(t *testing.T) {
 func TestTopKnowsTheUserOfAWatchAndWaitsForNoToken(t *testing.T) {
 	simulate(t, func(t *testing.T, w *WithT, s *served) {
 		g, top := s.guard(t), newTop(identity{m: s.m, audited: true})
-		stream, audited := s.m.NewWatchStream(), new(sender)
+		stream, audited := s.m.Store.Watches.NewStream(), new(sender)
 		defer stream.Close()
 		done := top.watching(context.WithValue(g.from(t.Context(), limited), senderKey{}, audited), stream)
 		w.Expect(audited.user.Load()).To(BeNil(), "only authorization names the user of an audit record")
@@ -251,7 +251,7 @@ func TestWatchersAreSummedByClientWorstFirst(t *testing.T) {
 	simulate(t, func(t *testing.T, w *WithT, s *served) {
 		top := newTop(identity{m: s.m})
 		open := func(user, key string) *watch.Stream {
-			stream := s.m.NewWatchStream()
+			stream := s.m.Store.Watches.NewStream()
 			t.Cleanup(stream.Close)
 			w.Expect(stream.Watch(watch.Options{Key: []byte(key)}, 1, 0)).To(Succeed())
 			w.Expect(stream.Next(t.Context(), nil)).To(HaveField("Created", true))

@@ -45,7 +45,7 @@ func (t *top) Top(_ context.Context, r *usagepb.TopRequest) (*usagepb.TopRespons
 		Methods:       wireConsumers(report.Rows[usage.Methods]),
 		Activities:    wireConsumers(report.Rows[usage.Activities]),
 		Watchers:      t.watchers(limit),
-		Memory:        wireMemory(t.who.m.Budget().Stats(), t.who.m.Budget().Clients(), limit),
+		Memory:        wireMemory(t.who.m.Budget.Stats(), t.who.m.Budget.Clients(), limit),
 	}, nil
 }
 

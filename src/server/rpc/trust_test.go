@@ -20,7 +20,7 @@ func TestCorruptMemberShowsNothing(t *testing.T) {
 	maintenance, health := pb.NewMaintenanceClient(s.conn), healthpb.NewHealthClient(s.conn)
 	alarm := func(action pb.AlarmRequest_AlarmAction) {
 		t.Helper()
-		_, err := maintenance.Alarm(t.Context(), &pb.AlarmRequest{Action: action, MemberID: s.m.ID(), Alarm: pb.AlarmType_CORRUPT})
+		_, err := maintenance.Alarm(t.Context(), &pb.AlarmRequest{Action: action, MemberID: s.m.ID, Alarm: pb.AlarmType_CORRUPT})
 		w.Expect(err).NotTo(HaveOccurred())
 	}
 	serving := func() healthpb.HealthCheckResponse_ServingStatus {
@@ -87,7 +87,7 @@ func TestCorruptAlarmOfAnotherStopsWrites(t *testing.T) {
 	w := NewWithT(t)
 	s := serve(t, nil)
 	s.put(t, "k", "v")
-	raise := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: s.m.ID() + 1, Alarm: pb.AlarmType_CORRUPT}
+	raise := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: s.m.ID + 1, Alarm: pb.AlarmType_CORRUPT}
 	_, err := pb.NewMaintenanceClient(s.conn).Alarm(t.Context(), raise)
 	w.Expect(err).NotTo(HaveOccurred())
 	_, err = s.kv.Range(t.Context(), &pb.RangeRequest{Key: []byte("k")})

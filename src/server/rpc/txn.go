@@ -21,7 +21,7 @@ import (
 
 // serveTxn serves read-only transactions locally and sends all others through the log.
 func (s *kvServer) serveTxn(ctx context.Context, hold *budget.Hold, r *pb.TxnRequest) (response, error) {
-	if err := validateTxn(r, s.m.MaxTxnOps()); err != nil {
+	if err := validateTxn(r, int(s.m.Config.Limits.MaxTxnOps)); err != nil {
 		return nil, err
 	}
 	if !apply.OnlyReads(r) {
@@ -29,7 +29,7 @@ func (s *kvServer) serveTxn(ctx context.Context, hold *budget.Hold, r *pb.TxnReq
 	}
 	begun := time.Now()
 	reply, err := s.readTxn(ctx, hold, r)
-	s.m.Meter().Requests.Observe(member.KindReadonlyTxn, err == nil, time.Since(begun))
+	s.m.Meter.Requests.Observe(member.KindReadonlyTxn, err == nil, time.Since(begun))
 	return reply, toWire(err)
 }
 
@@ -46,7 +46,7 @@ func (s *kvServer) readTxn(ctx context.Context, hold *budget.Hold, r *pb.TxnRequ
 	}
 	who, err := s.caller(ctx)
 	if err == nil {
-		err = s.m.Auth().Txn(who, r)
+		err = s.m.Store.Auth.View().Txn(who, r)
 	}
 	if err != nil {
 		return nil, err
@@ -154,7 +154,7 @@ func (s *kvServer) write(ctx context.Context, hold *budget.Hold, r *pb.InternalR
 // state may change before the request is applied, so the response can still turn out larger.
 func (s *kvServer) prepareWrite(read *read, r *pb.InternalRaftRequest) error {
 	// An estimate reveals sizes and the results of comparisons. Proposing the request reports why it is not allowed.
-	if who, err := s.caller(read.ctx); err != nil || s.m.Auth().Decide(who, r, s.m.Attached()) != nil {
+	if who, err := s.caller(read.ctx); err != nil || s.m.Store.Auth.View().Decide(who, r, s.m.Access) != nil {
 		return nil
 	}
 	estimate := func(state *apply.State) (mvcc.Cost, error) {

@@ -45,7 +45,7 @@ func TestOnlyWritesOfManyRowsWaitBeforeTheyAreApplied(t *testing.T) {
 	simulate(t, func(t *testing.T, w *WithT, s *served) {
 		s.put(t, "k", strings.Repeat("v", largeKeyBytes*3/4))
 		for rows, applied := range map[int]int64{fewRows: 1, fewRows + 1: 0} {
-			before, _ := s.m.Revision()
+			before, _ := s.m.Store.Revision()
 			memory := s.takeMemory(t)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			request := txn(append(slices.Repeat([]*pb.RequestOp{op(ranging("k", ""))}, rows), put("written"))...)
@@ -54,7 +54,7 @@ func TestOnlyWritesOfManyRowsWaitBeforeTheyAreApplied(t *testing.T) {
 			memory.Release()
 			w.Expect(status.Code(err)).To(Equal(codes.DeadlineExceeded))
 			w.Expect(strings.Contains(err.Error(), "was applied")).To(Equal(applied == 1), "%v", err)
-			w.Expect(s.m.Revision()).To(Equal(before+applied), "%d rows", rows)
+			w.Expect(s.m.Store.Revision()).To(Equal(before+applied), "%d rows", rows)
 		}
 		s.expectNothingHeld(t)
 	})
@@ -82,7 +82,7 @@ func TestTransactionsAreValidatedAndReadOnlyOnesStayOutOfTheLog(t *testing.T) {
 		synctest.Wait()
 		commit := s.m.Status().Commit
 		w.Expect(s.kv.Txn(t.Context(), txn(put("a"), put("a")))).Error().To(MatchError(rpctypes.ErrGRPCDuplicateKey))
-		w.Expect(s.kv.Txn(t.Context(), txn(op(ranging("k", ""))))).To(HaveField("Header.MemberId", s.m.ID()))
+		w.Expect(s.kv.Txn(t.Context(), txn(op(ranging("k", ""))))).To(HaveField("Header.MemberId", s.m.ID))
 		w.Expect(s.m.Status().Commit).To(Equal(commit))
 	})
 }

@@ -182,9 +182,9 @@ func (l waitQueue) watch(
 	if err := holdOf(ctx).Park(); err != nil {
 		return toWire(err)
 	}
-	stream := l.member().NewWatchStream()
+	stream := l.member().Store.Watches.NewStream()
 	defer stream.Close()
-	ctx, untrust := l.member().WhileTrusted(ctx)
+	ctx, untrust := l.member().Health.WhileServing(ctx)
 	defer untrust()
 	guard := l.kv.guardWatches(ctx, stream, allowed)
 	defer guard.close()
@@ -240,7 +240,7 @@ func (l waitQueue) withLease(ctx context.Context, id int64, fn func(id int64) er
 	}
 	who, err := l.kv.caller(ctx)
 	if err == nil {
-		err = l.member().Permit(ctx, who, (*auth.View).Anyone)
+		err = l.member().Access.Permit(ctx, who, (*auth.View).Anyone)
 	}
 	if err != nil {
 		return toWire(err)
@@ -258,7 +258,7 @@ func (l waitQueue) withLease(ctx context.Context, id int64, fn func(id int64) er
 			select {
 			case <-ticker.C:
 				// If a renewal fails, the next one still comes before the lease expires.
-				_, _ = l.member().LeaseRenew(ctx, lease.ID(granted.ID))
+				_, _ = l.member().Leases.Renew(ctx, lease.ID(granted.ID))
 			case <-ctx.Done():
 				return
 			}

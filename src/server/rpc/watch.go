@@ -19,6 +19,9 @@ import (
 	"quoin.dev/storage/state/auth"
 )
 
+// defaultProgressInterval is how often an idle watch gets a progress notification, if it asked for them.
+const defaultProgressInterval = 10 * time.Minute
+
 // progressJitter lengthens a stream's progress interval by a random fraction of up to 1/progressJitter. Streams that were opened
 // together then do not send their notifications together.
 const progressJitter = 10
@@ -35,11 +38,11 @@ type watchServer struct {
 
 // Watch serves one client stream: one goroutine reads requests, this one sends replies.
 func (s *watchServer) Watch(client grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]) error {
-	stream := s.m.NewWatchStream()
+	stream := s.m.Store.Watches.NewStream()
 	defer stream.Close()
 	stream.ChargeTo(holdOf(client.Context()))
 	defer s.top.watching(client.Context(), stream)()
-	trusted, untrust := s.m.WhileTrusted(client.Context())
+	trusted, untrust := s.m.Health.WhileServing(client.Context())
 	defer untrust()
 	ctx, stop := context.WithCancelCause(trusted)
 	defer stop(nil)
@@ -154,7 +157,7 @@ func (s *watchServer) mayWatch(ctx context.Context, r *pb.WatchCreateRequest, gu
 	if len(key) == 0 {
 		key = []byte{0} // as the watch does
 	}
-	err = s.m.Permit(ctx, who, func(v *auth.View, who auth.Identity) error { return v.Read(who, key, r.RangeEnd) })
+	err = s.m.Access.Permit(ctx, who, func(v *auth.View, who auth.Identity) error { return v.Read(who, key, r.RangeEnd) })
 	if err == nil {
 		guard.authorized(who)
 	}

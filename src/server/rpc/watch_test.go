@@ -65,7 +65,7 @@ func TestWatchStreamServesEachKindOfRequest(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		c := s.watches(ctx, t)
-		created := And(HaveField("Created", true), HaveField("Canceled", false), HaveField("Header.MemberId", s.m.ID()))
+		created := And(HaveField("Created", true), HaveField("Canceled", false), HaveField("Header.MemberId", s.m.ID))
 		refused := func(reason error) OmegaMatcher {
 			return And(HaveField("Canceled", true), HaveField("CancelReason", reason.Error()))
 		}

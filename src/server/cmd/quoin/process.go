@@ -20,6 +20,8 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/embed"
+	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/safety/repair"
 	"quoin.dev/server/member"
 )
 
@@ -41,7 +43,7 @@ type process struct {
 	manager *serviceManager
 	sockets []net.Listener // from socket activation; each start gets duplicates
 
-	repairs  member.RepairTracker
+	repairs  repair.Tracker
 	tasks    *meter.Tasks
 	running  atomic.Pointer[member.Member] // nil during a start, and from damage until the next start
 	unjoined atomic.Value                  // a string: why the running member has not joined its cluster
@@ -91,7 +93,7 @@ func (p *process) run(ctx context.Context) int {
 // probe is the watchdog's check. A repair counts as alive: a restart would only make it start over.
 func (p *process) probe(ctx context.Context, bound time.Duration) error {
 	if m := p.running.Load(); m != nil {
-		return m.Probe(ctx, bound)
+		return m.Monitor.Probe(ctx, bound)
 	}
 	return nil
 }
@@ -104,8 +106,8 @@ func (p *process) condition() string {
 		}
 		return m.Condition()
 	}
-	if repair := p.repairs.Status().Current; repair != nil {
-		return "not ready: " + member.Repairing(repair).Error()
+	if progress := p.repairs.Status().Current; progress != nil {
+		return "not ready: " + repair.Describe(progress).Error()
 	}
 	if long := p.tasks.Long(); len(long) > 0 {
 		return "starting: " + long[0].String()
@@ -157,7 +159,7 @@ func (p *process) serve(ctx context.Context, server *embed.Server) error {
 		p.log.Info("quoinutl has requested a pause; stopping the member")
 		return errStartOver
 	case err := <-server.Failed():
-		if errors.Is(err, member.ErrStartOver) {
+		if errors.Is(err, errs.ErrStartOver) {
 			p.log.Warn("restarting the member to rejoin its cluster", zap.Error(err))
 			return errStartOver
 		}
@@ -176,11 +178,11 @@ func (p *process) reportReadiness(ctx context.Context, server *embed.Server) {
 		return
 	}
 	m, ready := server.Member, sync.OnceFunc(p.manager.Ready)
-	m.Supervise(ctx, func(started bool, reason string) {
+	m.Readiness.Supervise(ctx, func(started bool, reason string) {
 		p.unjoined.Store(reason)
 		if joined := reason == ""; started && (!joined || server.Wait(ctx) == nil) {
 			ready()
-		} else if leaderless, _ := m.Leaderless(); leaderless.IsZero() || m.CatchingUp() {
+		} else if leaderless, _ := m.LeaderTracker.Leaderless(); leaderless.IsZero() || m.Fence.CatchingUp() {
 			p.manager.Extend()
 		}
 	})

@@ -2,6 +2,7 @@ package base
 
 import (
 	"container/heap"
+	"context"
 	"sync"
 	"sync/atomic"
 )
@@ -37,6 +38,14 @@ func (x *AppliedIndex) After(index uint64, f func()) (cancel func()) {
 			heap.Remove(&x.waiting, c.at)
 		}
 	}
+}
+
+// Await waits until index is applied. Errors: errs.ErrStopped and that of ctx.
+func (x *AppliedIndex) Await(ctx context.Context, stopper *Stopper, index uint64) error {
+	done := make(chan struct{})
+	cancel := x.After(index, func() { close(done) })
+	defer cancel() // the index may come from a client's token, and never be reached
+	return stopper.Await(ctx, done)
 }
 
 // Advance sets the index and runs the callbacks that are due. Only the applier calls it.

@@ -2,6 +2,13 @@ package auth
 
 import "context"
 
+// Credentials are what a client sent with a request.
+type Credentials struct {
+	Token string
+	// CommonName comes from the client certificate. It is used only if there is no token.
+	CommonName string
+}
+
 // Identity is the caller of a request. The zero value is an unauthenticated caller.
 type Identity struct {
 	User string

@@ -29,7 +29,8 @@ var (
 	ErrNoClusterVersion = errors.New("etcdserver: cluster version not found during downgrade")
 )
 
-// ValidateDowngrade checks whether a downgrade could start now, and returns the cluster version.
+// ValidateDowngrade checks whether a downgrade could start now, and returns the cluster version, such as "3.7". Errors:
+// ErrDowngradeFormat, ErrDowngradeTarget, ErrDowngradeRuns, ErrNoClusterVersion, and those of a read index.
 func (m *Manager) ValidateDowngrade(ctx context.Context, target string) (cluster string, err error) {
 	if target == finalizeTarget {
 		return m.finalize(ctx, false)

@@ -13,6 +13,7 @@ import (
 	"quoin.dev/server/internal/consensus/peer"
 	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/server/internal/consensus/readindex"
+	"quoin.dev/server/internal/data/lineage"
 	"quoin.dev/storage/state/membership"
 )
 
@@ -37,6 +38,8 @@ type LinkDeps struct {
 	Reads      readindex.Waiter
 	Leadership *leadership.Controller
 	Peers      peerhttp.Client
+	// Lineage tells whether this member was restored, and which peers it has met.
+	Lineage interface{ State() lineage.State }
 }
 
 // Links keeps the peer connections in line with the applied membership, and handles the removal of this member.
@@ -91,6 +94,20 @@ func (l *Links) drain(id uint64) {
 			l.Transport.RemovePeer(id)
 		}
 	})
+}
+
+// ReceiveNotice handles a removal notice on a raft connection. Restored members may be a quorum of an outdated copy, so they obey a peer
+// that the restore named and that they have never met. A peer that was added later has no name until it has joined.
+func (l *Links) ReceiveNotice(by uint64) {
+	state := l.Lineage.State()
+	peer, _ := l.Topology.Cluster().Member(by)
+	if _, met := state.Peers[by]; !state.Restored || met || peer.Name == "" {
+		l.ReportRemoved(by)
+		return
+	}
+	l.Logger.Warn("this restored member obeys a removal notice from a peer that it has never met; "+
+		"before you discard either, check which of the two has the newer data", zap.String("remote-peer-name", peer.Name))
+	l.Leave()
 }
 
 // ReportRemoved is called when a peer claims that this member was removed. A peer that ran with --force-new-cluster claims that of

@@ -11,6 +11,7 @@ import (
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/consensus/peerhttp"
+	"quoin.dev/storage/state/auth"
 	"quoin.dev/storage/state/membership"
 )
 
@@ -27,8 +28,10 @@ var promotionErrors = []error{
 }
 
 // Promote makes a learner a voter and returns all members. It runs at the leader, which knows the learner's progress, and which
-// checks caller again.
-func (c *Changer) Promote(ctx context.Context, id uint64, caller peerhttp.Caller) (members []membership.Member, err error) {
+// checks the client's credentials again. The caller has authorized the client. Errors: errs.ErrLearnerNotReady,
+// errs.ErrNotEnoughStarted, and those of package membership, of Propose and of the leader's access.Guard.
+func (c *Changer) Promote(ctx context.Context, client auth.Credentials, id uint64) (members []membership.Member, err error) {
+	caller := c.callerOf(client)
 	wasLearner, attempts := c.Topology.Cluster().IsLearner(id), 0
 	err = c.Leadership.AtLeader(ctx, leadership.Call{
 		Local: func(ctx context.Context) (err error) {

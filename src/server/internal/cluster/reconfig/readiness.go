@@ -7,11 +7,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/storage/layout"
@@ -33,19 +35,27 @@ import (
 // restartWindow is how soon after leaving a quorum a start counts as part of a rolling restart. It allows for a reboot.
 const restartWindow = 10 * time.Minute
 
-// ReadinessChecker finds out which peers are running. The exported fields are its dependencies.
+// ReadinessChecker finds out whether this member has joined its cluster, and which peers are running. The exported fields are
+// its dependencies.
 type ReadinessChecker struct {
 	Config   *config.Config
 	FS       vfs.FS
 	Topology leadership.Topology
 	Peers    peerhttp.Client
+	Health   *health.State
+	Tracker  *leadership.Tracker
 	Started  time.Time
+	// Ready is closed once the member has joined a quorum and published its client URLs, and Leaving when it learns of its removal.
+	Ready, Leaving <-chan struct{}
+	// CatchingUp reports whether this member has lost its data and is getting it from the leader.
+	CatchingUp func() bool
 	// Rejoining reports whether a peer has lost its data, so that it is of no use for an election.
 	Rejoining func(id uint64) bool
 	// LastFailure returns why a peer is not connected.
 	LastFailure func(id uint64) (time.Time, error)
 
-	contacted sync.Map // the IDs of the members that have sent a request
+	contacted  sync.Map    // the IDs of the members that have sent a request
+	supervised atomic.Bool // Supervise was called
 }
 
 // Observe wraps the handler of the peer port. A peer that sends requests is running, even if this member cannot reach it.

@@ -19,6 +19,7 @@ import (
 	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/server/internal/consensus/raftnode"
 	"quoin.dev/server/internal/consensus/readindex"
+	"quoin.dev/server/internal/request/access"
 	"quoin.dev/storage/state/membership"
 )
 
@@ -40,13 +41,16 @@ type Changer struct {
 	Reads      readindex.Waiter
 	Leadership *leadership.Controller
 	Peers      peerhttp.Client
+	// Access checks the clients whose promotions peers forward.
+	Access *access.Guard
 	// Propose sends a change through the log and returns the resulting members.
 	Propose func(context.Context, *raftpb.ConfChange) ([]membership.Member, error)
 	// Leaving is closed when this member learns that it was removed.
 	Leaving <-chan struct{}
 }
 
-// Add adds a voter or a learner that has not started yet. It returns the new member and all members.
+// Add adds a voter or a learner that has not started yet. It returns the new member and all members. Errors: errs.ErrNotEnoughStarted,
+// ErrUnhealthy, and those of package membership and of Propose.
 func (c *Changer) Add(ctx context.Context, peerURLs []string, learner bool) (membership.Member, []membership.Member, error) {
 	if err := c.checkTwice(ctx, func() error { return c.mayAdd(learner, time.Now()) }); err != nil {
 		return membership.Member{}, nil, err
@@ -67,7 +71,7 @@ func (c *Changer) newID(peerURLs []string, now time.Time) uint64 {
 	}
 }
 
-// Remove removes a member permanently and returns the remaining ones.
+// Remove removes a member permanently and returns the remaining ones. The errors are those of Add.
 func (c *Changer) Remove(ctx context.Context, id uint64) ([]membership.Member, error) {
 	if err := c.checkTwice(ctx, func() error { return c.mayRemove(id, time.Now()) }); err != nil {
 		return nil, err
@@ -101,7 +105,7 @@ func (c *Changer) removeSelf(ctx context.Context) ([]membership.Member, error) {
 	}
 }
 
-// Update changes the peer URLs of a member and returns all members.
+// Update changes the peer URLs of a member and returns all members. Errors: those of package membership and of Propose.
 func (c *Changer) Update(ctx context.Context, id uint64, peerURLs []string) ([]membership.Member, error) {
 	return c.Propose(ctx, membership.UpdateChange(id, peerURLs))
 }

@@ -19,13 +19,6 @@ import (
 	"quoin.dev/storage/state/legacy"
 )
 
-// Credentials are what a client sent with a request.
-type Credentials struct {
-	Token string
-	// CommonName comes from the client certificate. It is used only if there is no token.
-	CommonName string
-}
-
 // Proposer is the part of proposal.Proposer that a Guard uses.
 type Proposer interface {
 	proposal.Sender
@@ -52,7 +45,7 @@ type Guard struct {
 
 // Identify returns the sender of a request. The identity is empty without credentials, or while authentication is disabled.
 // Errors: auth.ErrInvalidAuthToken, and auth.ErrAuthOldRevision for a JWT that predates its user's password.
-func (g *Guard) Identify(ctx context.Context, c Credentials) (auth.Identity, error) {
+func (g *Guard) Identify(ctx context.Context, c auth.Credentials) (auth.Identity, error) {
 	v := g.Users.View()
 	switch {
 	case !v.Enabled():

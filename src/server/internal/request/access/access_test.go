@@ -129,7 +129,7 @@ func (m *fakeMember) Lookup(_ context.Context, token string, current uint64) (au
 func TestIdentifyPrefersTheTokenToTheCertificate(t *testing.T) {
 	w, m := NewWithT(t), newMember(t)
 	identify := func(token, commonName string) (auth.Identity, error) {
-		return m.Identify(t.Context(), Credentials{Token: token, CommonName: commonName})
+		return m.Identify(t.Context(), auth.Credentials{Token: token, CommonName: commonName})
 	}
 	w.Expect(identify("", "")).To(BeZero())
 	w.Expect(identify("valid", "bob")).To(Equal(m.user("alice")))

@@ -14,7 +14,8 @@ import (
 // maxLogins bounds the attempts of one login while the password keeps changing.
 const maxLogins = 5
 
-// Authenticate checks a password and returns a new token.
+// Authenticate checks a password and returns a new token. Errors: auth.ErrAuthNotEnabled, auth.ErrAuthFailed,
+// auth.ErrNoPasswordUser.
 func (g *Guard) Authenticate(ctx context.Context, name, password string) (token string, err error) {
 	for range maxLogins {
 		if err := g.Reads.Wait(ctx); err != nil {

@@ -6,68 +6,74 @@
 // member stops serving its data immediately. The leader checks all members and also raises the alarm for others.
 //
 // The hash covers only keys. Except after a compaction, quoin members also compare a State: users, roles, leases, members and alarms.
-// README.md has the design.
+// A Checker compares, and an Arbiter acts on the results. README.md has the design.
 package compare
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"go.uber.org/zap"
 
-	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/consensus/readindex"
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/state/apply"
 )
 
-// ErrOutvoted is errs.ErrDiffers, if a majority of all voters agrees on other data, in its keys and its apply.Digest alike.
-var ErrOutvoted = fmt.Errorf("%w", errs.ErrDiffers)
-
 // Host gives the checker access to the local member and its peers.
 type Host struct {
-	ID     uint64
-	Others func() []uint64
-	// Voters lists the voting members, this one included if it votes. If it is nil, all members vote.
-	Voters func() []uint64
-	// Revision returns the current local revision.
-	Revision func() (int64, error)
-	// Hash returns the hash of the local keys at a revision.
-	Hash func(revision int64) (mvcc.HashKV, error)
-	// Compactions returns the hashes computed by recent compactions, oldest first.
-	Compactions func() []mvcc.HashKV
-	// Ask requests Hash from another member. Any error means that the hash is unavailable for now.
-	Ask func(ctx context.Context, member uint64, revision int64) (mvcc.HashKV, error)
-	// RunningHash and AskRunning are like Hash and Ask, but need not read the database. They default to those.
-	RunningHash func(revision int64) (mvcc.HashKV, error)
-	AskRunning  func(ctx context.Context, member uint64, revision int64) (mvcc.HashKV, error)
-	// Applied returns the last applied raft index. apply.Digest returns the local state at an index up to that, and AskState another
-	// member's. If apply.Digest is nil, only keys are compared.
-	Applied  func() uint64
-	State    func(index uint64) (apply.Digest, error)
-	AskState func(ctx context.Context, member, index uint64) (apply.Digest, error)
-	// ReadIndex returns when everything that is committed at the time of the call is applied here.
-	ReadIndex func(context.Context) error
-	// Leads reports whether this member leads.
-	Leads func() bool
-	// Leader returns the leader's ID. RunsEtcd reports whether a peer is known to run etcd, and HasKeys whether any key is known to exist
-	// at a revision. Only Options.RunningInterval needs them.
-	Leader   func() uint64
-	RunsEtcd func(member uint64) bool
-	HasKeys  func(revision int64) bool
+	ID      uint64
+	Store   Store
+	Applied interface{ Load() uint64 }
+	Reads   readindex.Waiter
+	Peers   Peers
+	// Findings gets the results.
+	Findings Findings
+	Logger   *zap.Logger
+}
+
+// Store is the part of store.Store that a Checker uses.
+type Store interface {
+	Revision() (int64, error)
+	// HashKV reads the database to hash the keys at a revision. RunningHashKV has the same result without reading it.
+	HashKV(revision int64) (mvcc.HashKV, error)
+	RunningHashKV(revision int64) (mvcc.HashKV, error)
+	// CompactionHashes returns the hashes computed by recent compactions, oldest first.
+	CompactionHashes() []mvcc.HashKV
+	// HasKeys reports whether any key is known to exist at a revision.
+	HasKeys(revision int64) bool
+	// DigestAt returns the state at an applied raft index.
+	DigestAt(index uint64) (apply.Digest, error)
+}
+
+// Peers are the members that a Checker compares. Remote implements it.
+type Peers interface {
+	Others() []uint64
+	// Voters lists the voting members, this one included if it votes.
+	Voters() []uint64
+	Leader() uint64
+	// RunsEtcd reports whether a peer is known to run etcd.
+	RunsEtcd(member uint64) bool
+	// HashKV, RunningHashKV and DigestAt call the Store of a peer. Any error means that the result is unavailable for now.
+	HashKV(ctx context.Context, member uint64, revision int64) (mvcc.HashKV, error)
+	RunningHashKV(ctx context.Context, member uint64, revision int64) (mvcc.HashKV, error)
+	DigestAt(ctx context.Context, member, index uint64) (apply.Digest, error)
+}
+
+// Findings acts on what a Checker finds. Arbiter implements it.
+type Findings interface {
 	// Differs is called when this member's data differs from the majority's.
-	Differs func()
+	Differs()
 	// Undecided is called after each round of Initial that shows that a decision may take long. disputed means that a peer has other
-	// data. It may be nil.
-	Undecided func(reason error, disputed bool)
-	// Disputed reports whether that was so before the start. It may be nil.
-	Disputed func() bool
+	// data.
+	Undecided(reason error, disputed bool)
+	// Disputed reports whether that was so before the start.
+	Disputed() bool
 	// Alarm raises CORRUPT for a member. ID 0 means that the corrupt member is unknown.
-	Alarm  func(ctx context.Context, member uint64) error
-	Logger *zap.Logger
+	Alarm(ctx context.Context, member uint64) error
 }
 
 // Options say how often members are compared.
@@ -88,19 +94,21 @@ type Checker struct {
 	o Options
 	// full is for the periodic comparison, running for the others.
 	full, running hasher
+	// onUndecided is Findings.Undecided, unless one comparison replaces it.
+	onUndecided func(reason error, disputed bool)
 }
 
-// New returns a checker. It starts no background work.
-func New(h Host, o Options) *Checker {
-	c := &Checker{h: h, o: o, full: hasher{own: h.Hash, ask: h.Ask}, running: hasher{own: h.RunningHash, ask: h.AskRunning}}
-	if h.RunningHash == nil || h.AskRunning == nil {
-		c.running = c.full
+// newChecker returns a checker. It starts no background work.
+func newChecker(h Host, o Options) *Checker {
+	return &Checker{
+		h: h, o: o,
+		full:        hasher{own: h.Store.HashKV, ask: h.Peers.HashKV},
+		running:     hasher{own: h.Store.RunningHashKV, ask: h.Peers.RunningHashKV},
+		onUndecided: h.Findings.Undecided,
 	}
-	if h.Differs == nil {
-		c.h.Differs = func() {}
-	}
-	return c
 }
+
+func (c *Checker) leads() bool { return c.h.Peers.Leader() == c.h.ID }
 
 // Limits of comparisons.
 const (
@@ -133,10 +141,10 @@ func (c *Checker) Run(ctx context.Context) {
 		case now := <-look.C:
 			c.checkCompaction(ctx, &newest, now)
 		case <-full.C:
-			if c.h.Leads() {
+			if c.leads() {
 				c.checkFull(ctx)
 			}
-			if c.h.Leads() && c.h.State != nil {
+			if c.leads() {
 				c.checkState(ctx)
 			}
 		case <-ctx.Done():
@@ -155,7 +163,7 @@ type compactionCheck struct {
 // checkCompaction compares the hash of the newest compaction one poll after it appears. It retries a few times while responses
 // are missing.
 func (c *Checker) checkCompaction(ctx context.Context, newest *compactionCheck, now time.Time) {
-	hashes := c.h.Compactions()
+	hashes := c.h.Store.CompactionHashes()
 	if len(hashes) == 0 {
 		return
 	}
@@ -167,7 +175,7 @@ func (c *Checker) checkCompaction(ctx context.Context, newest *compactionCheck, 
 	if newest.due.IsZero() || now.Before(newest.due) {
 		return
 	}
-	others := c.h.Others()
+	others := c.h.Peers.Others()
 	missing := slices.DeleteFunc(slices.Clone(others), func(id uint64) bool {
 		_, known := newest.hashes[id]
 		return known
@@ -192,7 +200,7 @@ func (c *Checker) checkCompaction(ctx context.Context, newest *compactionCheck, 
 	switch open := v.tied && !v.complete(); {
 	case open && again: // the missing hash may form a majority
 		newest.due = now.Add(min(c.o.CompactionInterval, c.o.Patience))
-	case !open, c.h.Leads(): // a follower may be the only member that cannot get it
+	case !open, c.leads(): // a follower may be the only member that cannot get it
 		c.raise(ctx, v.diverged())
 	}
 }
@@ -200,7 +208,7 @@ func (c *Checker) checkCompaction(ctx context.Context, newest *compactionCheck, 
 // checkFull compares the hash of the whole store. Only the leader runs it. It also detects a member that is ahead of the
 // committed state, and a local hash that changes between two computations.
 func (c *Checker) checkFull(ctx context.Context) {
-	revision, err := c.h.Revision()
+	revision, err := c.h.Store.Revision()
 	if err != nil {
 		return
 	}
@@ -209,7 +217,7 @@ func (c *Checker) checkFull(ctx context.Context) {
 	}
 	v, err := c.compare(ctx, revision, c.full, c.o.Patience, false)
 	if err == nil {
-		err = c.h.ReadIndex(ctx)
+		err = c.h.Reads.Wait(ctx)
 	}
 	var again mvcc.HashKV
 	var now int64
@@ -217,7 +225,7 @@ func (c *Checker) checkFull(ctx context.Context) {
 		again, err = c.full.own(revision)
 	}
 	if err == nil {
-		now, err = c.h.Revision()
+		now, err = c.h.Store.Revision()
 	}
 	if err != nil {
 		if ctx.Err() == nil && !errors.Is(err, mvcc.ErrCompacted) {
@@ -247,10 +255,7 @@ func (c *Checker) checkFull(ctx context.Context) {
 
 // lastCompaction returns the revision of the newest compaction that has kept its hash, or 0.
 func (c *Checker) lastCompaction() int64 {
-	if c.h.Compactions == nil {
-		return 0
-	}
-	hashes := c.h.Compactions()
+	hashes := c.h.Store.CompactionHashes()
 	if len(hashes) == 0 {
 		return 0
 	}
@@ -260,13 +265,13 @@ func (c *Checker) lastCompaction() int64 {
 // raise raises the CORRUPT alarm. If this member has diverged, it first takes itself out of service, since raising the alarm may fail.
 func (c *Checker) raise(ctx context.Context, diverged []uint64) {
 	if slices.Contains(diverged, c.h.ID) {
-		c.h.Differs()
+		c.h.Findings.Differs()
 	}
 	for _, id := range diverged {
-		if id != c.h.ID && id != unknownMember && !c.h.Leads() {
+		if id != c.h.ID && id != unknownMember && !c.leads() {
 			continue
 		}
-		if err := c.h.Alarm(ctx, id); err != nil && ctx.Err() == nil {
+		if err := c.h.Findings.Alarm(ctx, id); err != nil && ctx.Err() == nil {
 			c.h.Logger.Warn("failed to raise the CORRUPT alarm", zap.Error(err))
 		}
 	}

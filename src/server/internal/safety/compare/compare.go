@@ -50,7 +50,7 @@ func (c *Checker) countKeys(hashes map[uint64]mvcc.HashKV, last int64) *comparis
 			v.keys[id] = keys{hash: h.Hash, compacted: h.CompactRevision, ahead: ahead}
 		}
 	}
-	v.ballot = count(c.h.ID, c.voters(), v.keys, nil)
+	v.ballot = count(c.h.ID, c.h.Peers.Voters(), v.keys, nil)
 	return v
 }
 
@@ -69,7 +69,8 @@ type hasher struct {
 // with this member.
 func (c *Checker) compare(ctx context.Context, revision int64, with hasher, patience time.Duration, brief bool) (*comparison, error) {
 	begun := time.Now()
-	got := collect(ctx, append(slices.Clone(c.h.Others()), c.h.ID), c.hashAt(revision, with), func(got responses[mvcc.HashKV]) time.Duration {
+	members := append(slices.Clone(c.h.Peers.Others()), c.h.ID)
+	got := collect(ctx, members, c.hashAt(revision, with), func(got responses[mvcc.HashKV]) time.Duration {
 		switch _, hashed := got.values[c.h.ID]; {
 		case got.errors[c.h.ID] != nil, hashed && brief && c.countKeys(got.values, noLastRevision).prevails:
 			return 0

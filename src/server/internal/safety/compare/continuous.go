@@ -66,8 +66,8 @@ func (c *Checker) runContinuous(ctx context.Context) {
 
 // due reports whether this member has something to compare. That is the leader's task, but etcd does not do it.
 func (k *continuous) due() bool {
-	responsible := k.h.Leads() || k.h.RunsEtcd(k.h.Leader())
-	return responsible && len(k.h.Others()) > 0 && k.h.Applied() != k.agreedAt
+	responsible := k.leads() || k.h.Peers.RunsEtcd(k.h.Peers.Leader())
+	return responsible && len(k.h.Peers.Others()) > 0 && k.h.Applied.Load() != k.agreedAt
 }
 
 // check compares the present position, and acts on the result. It returns the least pause before the next check.
@@ -106,11 +106,11 @@ func (k *continuous) check(ctx context.Context) (pause time.Duration) {
 }
 
 func (k *continuous) position(ctx context.Context) (position, error) {
-	revision, err := k.h.Revision()
+	revision, err := k.h.Store.Revision()
 	if err == nil {
-		err = k.h.ReadIndex(ctx) // a revision is visible before its index counts as applied
+		err = k.h.Reads.Wait(ctx) // a revision is visible before its index counts as applied
 	}
-	return position{revision, k.h.Applied()}, err
+	return position{revision, k.h.Applied.Load()}, err
 }
 
 func (k *continuous) round(ctx context.Context, at position) (*continuousRound, error) {
@@ -129,7 +129,7 @@ func (k *continuous) round(ctx context.Context, at position) (*continuousRound, 
 		r.keysCompared = r.keys.compared()
 		k.ignoreEtcdIfEmpty(r.keys)
 		k.addMissingRevisions(ctx, r, at.revision)
-		r.keys.ballot = count(k.h.ID, k.voters(), r.keys.keys, nil)
+		r.keys.ballot = count(k.h.ID, k.h.Peers.Voters(), r.keys.keys, nil)
 	}
 	return r, ctx.Err()
 }
@@ -144,14 +144,14 @@ func (k *continuous) timedTally(ctx context.Context, revision int64) (v *compari
 		defer func() { own.Store(int64(time.Since(begun))) }()
 		return k.running.own(revision)
 	}
-	begun, others := time.Now(), k.h.Others()
+	begun, others := time.Now(), k.h.Peers.Others()
 	v, err = timed.tally(ctx, revision, k.o.Patience, false)
-	if !slices.ContainsFunc(others, k.h.RunsEtcd) {
+	if !slices.ContainsFunc(others, k.h.Peers.RunsEtcd) {
 		return v, restFactor * time.Duration(own.Load()), err
 	}
 	stall := time.Since(begun)
 	rest = max(restFactor*stall, min(stall*(stall/etcdStallUnit), maxEtcdPause))
-	if !k.h.Leads() {
+	if !k.leads() {
 		rest *= time.Duration(len(others))
 	}
 	return v, rest, err
@@ -160,15 +160,15 @@ func (k *continuous) timedTally(ctx context.Context, revision int64) (v *compari
 // ignoreEtcdIfEmpty drops the hashes of etcd peers if a compacted store has no key. Those then cover every row that the compaction has
 // yet to delete.
 func (k *continuous) ignoreEtcdIfEmpty(v *comparison) {
-	if v.localHash.CompactRevision > 0 && !k.h.HasKeys(v.localHash.HashRevision) {
-		maps.DeleteFunc(v.keys, func(id uint64, _ keys) bool { return k.h.RunsEtcd(id) })
+	if v.localHash.CompactRevision > 0 && !k.h.Store.HasKeys(v.localHash.HashRevision) {
+		maps.DeleteFunc(v.keys, func(id uint64, _ keys) bool { return k.h.Peers.RunsEtcd(id) })
 	}
 }
 
 // addMissingRevisions adds the peers that have applied the round's index, but lack its revision. They have skipped a write, and would
 // otherwise look slow until the next one.
 func (k *continuous) addMissingRevisions(ctx context.Context, r *continuousRound, revision int64) {
-	silent := slices.DeleteFunc(slices.Clone(k.h.Others()), func(id uint64) bool {
+	silent := slices.DeleteFunc(slices.Clone(k.h.Peers.Others()), func(id uint64) bool {
 		_, applied := r.states.values[id]
 		_, hashed := r.keys.hashes[id]
 		return !applied || hashed
@@ -183,7 +183,7 @@ func (k *continuous) addMissingRevisions(ctx context.Context, r *continuousRound
 }
 
 func (k *continuous) noteAgreement(r *continuousRound) {
-	others := k.h.Others()
+	others := k.h.Peers.Others()
 	statesCompared := !slices.ContainsFunc(others, func(id uint64) bool {
 		_, responded := r.states.values[id]
 		return !responded && !r.states.keysOnly(id)
@@ -206,7 +206,7 @@ func (k *continuous) report(ctx context.Context, r *continuousRound, diverged []
 		k.log(r.keys, wrongKeys)
 	}
 	k.logStates(r.states)
-	if !r.open() || k.h.Leads() { // a follower may be the only member that cannot reach the missing one
+	if !r.open() || k.leads() { // a follower may be the only member that cannot reach the missing one
 		k.raise(ctx, diverged)
 	}
 }

@@ -30,7 +30,7 @@ type busyWorld struct {
 	reads   int // of a whole database
 }
 
-func (w *busyWorld) host() Host {
+func (w *busyWorld) host() fakeHost {
 	h := w.world.host()
 	own, ask := h.Hash, h.Ask
 	h.RunningHash = own
@@ -69,7 +69,6 @@ func (w *busyWorld) host() Host {
 	}
 	h.HasKeys = func(int64) bool { return !w.empty }
 	h.Leader = func() uint64 { return w.leader }
-	h.Leads = func() bool { return w.leader == 1 }
 	h.RunsEtcd = func(id uint64) bool { return slices.Contains(w.etcd, id) }
 	return h
 }
@@ -87,7 +86,7 @@ func compareContinuously(t *testing.T, name string, prepare func(*busyWorld), f 
 			prepare(w)
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			go New(w.host(), Options{Patience: patience, RunningInterval: runningInterval}).Run(ctx)
+			go checkerOf(w.host(), Options{Patience: patience, RunningInterval: runningInterval}).Run(ctx)
 			f(NewWithT(t), w)
 		})
 	})

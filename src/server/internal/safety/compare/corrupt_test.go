@@ -89,10 +89,10 @@ const (
 	skipped      = "failed to get the hash of a peer; skipping it in the corruption check"
 )
 
-func (w *world) host() Host {
+func (w *world) host() fakeHost {
 	core, logs := observer.New(zap.InfoLevel)
 	w.logs = logs
-	return Host{
+	return fakeHost{
 		ID:       1,
 		Others:   func() []uint64 { return []uint64{2, 3} },
 		Revision: func() (int64, error) { return w.now, nil },
@@ -162,8 +162,8 @@ func TestJudge(t *testing.T) {
 			for i, h := range c.answers {
 				answers[uint64(i+2)] = h
 			}
-			host := Host{ID: 1, Voters: func() []uint64 { return []uint64{1, 2, 3, 4, 5}[:c.members] }}
-			v := New(host, Options{}).countKeys(answers, 10)
+			host := fakeHost{ID: 1, Voters: func() []uint64 { return []uint64{1, 2, 3, 4, 5}[:c.members] }}
+			v := checkerOf(host, Options{}).countKeys(answers, 10)
 			w := NewWithT(t)
 			w.Expect(v.compared()).To(Equal(c.compared))
 			w.Expect(v.diverged()).To(HaveExactElements(c.wrong))
@@ -179,7 +179,7 @@ func play(t *testing.T, cluster func() *world, o Options, f func(*GomegaWithT, *
 		o.Patience = patience
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan struct{})
-		c := New(w.host(), o)
+		c := checkerOf(w.host(), o)
 		go func() {
 			c.Run(ctx)
 			close(ended)
@@ -315,7 +315,7 @@ func TestSingleMemberHashesNothingAtStartup(t *testing.T) {
 	h := three(1, 1, 1).host()
 	h.Others = func() []uint64 { return nil }
 	h.Hash = func(int64) (mvcc.HashKV, error) { return mvcc.HashKV{}, errors.New("hashed") }
-	NewWithT(t).Expect(New(h, Options{}).Initial(t.Context())).To(Succeed())
+	NewWithT(t).Expect(checkerOf(h, Options{}).Initial(t.Context())).To(Succeed())
 }
 
 func TestTieWaitsForAMissingHash(t *testing.T) {
@@ -338,9 +338,8 @@ func TestTieWaitsForAMissingHash(t *testing.T) {
 func TestFullComparisonLogsItsResult(t *testing.T) {
 	g, w := NewWithT(t), three(1, 1, 1)
 	host := w.host()
-	host.Compactions, host.Differs = nil, nil // both are optional
 	host.Alarm = func(context.Context, uint64) error { return io.EOF }
-	check := func() { New(host, Options{Patience: time.Hour}).checkFull(t.Context()) }
+	check := func() { checkerOf(host, Options{Patience: time.Hour}).checkFull(t.Context()) }
 	check()
 	g.Expect(w.logged()).To(HaveExactElements("finished the periodic corruption check"))
 
@@ -358,7 +357,7 @@ func TestFullComparisonLogsItsResult(t *testing.T) {
 }
 
 // failCall makes one call for the local revision, the local hash or a read index fail. The first call is number 0.
-func failCall(w *world, h Host, number int, err error) Host {
+func failCall(w *world, h fakeHost, number int, err error) fakeHost {
 	fails := func() error {
 		return get(w, func() error { number--; return map[int]error{-1: err}[number] })
 	}
@@ -377,7 +376,7 @@ func TestLocalFailureRaisesNoAlarm(t *testing.T) {
 		for _, err := range []error{io.EOF, mvcc.ErrCompacted} {
 			synctest.Test(t, func(t *testing.T) {
 				g, w := NewWithT(t), three(2, 1, 1)
-				New(failCall(w, w.host(), call, err), Options{Patience: patience}).checkFull(t.Context())
+				checkerOf(failCall(w, w.host(), call, err), Options{Patience: patience}).checkFull(t.Context())
 				synctest.Wait()
 				g.Expect(w.alarms).To(BeEmpty(), "call %d: %v", call, err)
 				warnings := w.logs.FilterMessageSnippet("failed to run the periodic corruption check").Len()
@@ -392,7 +391,7 @@ func TestFullComparisonAvoidsTheRevisionOfACompaction(t *testing.T) {
 	for now, want := range map[int64]string{10: "2 at 0 ", 11: "2 at 11 "} {
 		w := three(1, 1, 1)
 		w.now, w.compactions = now, []mvcc.HashKV{same(1)}
-		New(w.host(), Options{Patience: time.Hour}).checkFull(t.Context())
+		checkerOf(w.host(), Options{Patience: time.Hour}).checkFull(t.Context())
 		NewWithT(t).Expect(w.asked).To(ContainElement(HavePrefix(want)))
 	}
 }
@@ -408,7 +407,7 @@ func TestZeroIntervalDisablesCompactionChecks(t *testing.T) {
 func TestLatestHashOfAnOldPeerIsOfItsCurrentRevision(t *testing.T) {
 	w := three(1, 1, 1)
 	w.hashes[2] = mvcc.HashKV{Hash: 2, CompactRevision: 5, Revision: 11} // before etcd 3.6
-	c := New(w.host(), Options{})
+	c := checkerOf(w.host(), Options{})
 	NewWithT(t).Expect(c.hashAt(latestRevision, c.full)(t.Context(), 2)).To(HaveField("HashRevision", int64(11)))
 }
 

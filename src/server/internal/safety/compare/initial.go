@@ -15,6 +15,7 @@ import (
 
 	"quoin.dev/pkg/sleep"
 	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/safety/standing"
 	"quoin.dev/storage/state/apply"
 )
 
@@ -30,17 +31,14 @@ const (
 func (c *Checker) Initial(ctx context.Context) error {
 	for {
 		err := c.repeat(ctx, c.keyRounds(), noLimit)
-		if c.h.State == nil {
-			return err
-		}
 		if err == nil {
 			err = c.repeat(ctx, c.stateRounds(), longestPause)
 		}
-		if err != ErrOutvoted || c.othersAgree(ctx) {
+		if err != standing.ErrOutvoted || c.othersAgree(ctx) {
 			return err
 		}
 		// Each of two members that are wrong in different ways is part of the majority against the other.
-		c.h.Differs()
+		c.h.Findings.Differs()
 		c.undecided(true, "it differs from a majority, but those members do not agree among themselves. Run `quoinctl status`")
 		if err := sleep.For(ctx, longestPause); err != nil {
 			return err
@@ -48,25 +46,35 @@ func (c *Checker) Initial(ctx context.Context) error {
 	}
 }
 
-// Recheck is Initial for a member that serves. It does not call Host.Undecided.
+// Recheck is Initial for a member that serves. It does not call Findings.Undecided.
 func (c *Checker) Recheck(ctx context.Context) error {
 	quiet := *c
-	quiet.h.Undecided = nil
+	quiet.onUndecided = func(error, bool) {}
 	return quiet.Initial(ctx)
 }
 
-// CompareWith is Initial for a cluster of this member and one peer, with another Options.Patience and Host.Undecided.
+// CompareWith is Initial for a cluster of this member and one peer, with another Options.Patience and Findings.Undecided.
 func (c *Checker) CompareWith(ctx context.Context, peer uint64, patience time.Duration, undecided func(error, bool)) error {
 	pair := *c
-	pair.h.Others, pair.h.Voters = func() []uint64 { return []uint64{peer} }, nil
-	pair.o.Patience, pair.h.Undecided = patience, undecided
+	pair.h.Peers = onePeer{Peers: c.h.Peers, self: c.h.ID, peer: peer}
+	pair.o.Patience, pair.onUndecided = patience, undecided
 	return pair.Initial(ctx)
 }
 
+// onePeer is a cluster of two voters.
+type onePeer struct {
+	Peers
+	self, peer uint64
+}
+
+func (p onePeer) Others() []uint64 { return []uint64{p.peer} }
+func (p onePeer) Voters() []uint64 { return []uint64{p.peer, p.self} }
+
 // othersAgree reports whether a majority of the voters agrees on other data than this member's, in keys and apply.Digest alike.
 func (c *Checker) othersAgree(ctx context.Context) bool {
-	revision, err := c.h.Revision()
-	r, failed := c.collectStates(ctx, c.h.Applied(), c.o.Patience, false) // first, since peers wait for the index but not for the revision
+	revision, err := c.h.Store.Revision()
+	// The states come first, since peers wait for the index but not for the revision.
+	r, failed := c.collectStates(ctx, c.h.Applied.Load(), c.o.Patience, false)
 	if err != nil || failed != nil {
 		return false
 	}
@@ -87,7 +95,7 @@ func (c *Checker) othersAgree(ctx context.Context) bool {
 			all[id] = data{k, binding(s)}
 		}
 	}
-	return count(c.h.ID, c.voters(), all, nil).verdict == outvoted
+	return count(c.h.ID, c.h.Peers.Voters(), all, nil).verdict == outvoted
 }
 
 // A round compares this member with its peers once. With brief, it need not wait for more than a majority.
@@ -96,7 +104,7 @@ type round func(ctx context.Context, patience time.Duration, brief bool) (ballot
 
 // repeat runs rounds until one decides, and returns the result of Initial. No pause between two exceeds maxPause.
 func (c *Checker) repeat(ctx context.Context, next round, maxPause time.Duration) error {
-	begun, patience, opposed := time.Now(), c.o.Patience, c.h.Disputed != nil && c.h.Disputed()
+	begun, patience, opposed := time.Now(), c.o.Patience, c.h.Findings.Disputed()
 	for wait := firstPause; !c.alone(); wait = min(2*wait, longestPause) {
 		started := time.Now()
 		b, err := next(ctx, patience, wait == firstPause)
@@ -104,7 +112,7 @@ func (c *Checker) repeat(ctx context.Context, next round, maxPause time.Duration
 		case err != nil, b.verdict == confirmed:
 			return err
 		case b.verdict == outvoted:
-			return ErrOutvoted
+			return standing.ErrOutvoted
 		case b.verdict == outnumbered:
 			return errs.ErrDiffers
 		case b.verdict == undecided && b.voters > 0 && time.Since(begun) > c.o.Patience/3:
@@ -128,7 +136,7 @@ func (c *Checker) repeat(ctx context.Context, next round, maxPause time.Duration
 
 // keyRounds returns the rounds that compare the keys.
 func (c *Checker) keyRounds() round {
-	revision, failed := c.h.Revision()
+	revision, failed := c.h.Store.Revision()
 	return func(ctx context.Context, patience time.Duration, brief bool) (ballot, error) {
 		if failed != nil {
 			return ballot{}, failed
@@ -140,7 +148,7 @@ func (c *Checker) keyRounds() round {
 		if v.verdict == disputed {
 			c.undecided(true, "its hash at revision %d differs from a peer's, and no majority shows which is correct. "+
 				"Start the members that are down before you change any data directory", v.localHash.HashRevision)
-			if !v.complete() && c.compareRevisions(ctx, c.voters(), v.opponents, unknownMember, patience) == confirmed {
+			if !v.complete() && c.compareRevisions(ctx, c.h.Peers.Voters(), v.opponents, unknownMember, patience) == confirmed {
 				c.log(v, v.diverged())
 				c.h.Logger.Info("initial corruption check passed at the revision of a member that is behind")
 				return ballot{verdict: confirmed}, nil
@@ -161,7 +169,7 @@ func (c *Checker) keyRounds() round {
 func (c *Checker) nextRevision(last int64, v *comparison) (int64, error) {
 	switch {
 	case last == latestRevision, v.keys == nil:
-		return c.h.Revision()
+		return c.h.Store.Revision()
 	case len(v.keys) < len(v.hashes), last <= v.localHash.CompactRevision:
 		// For the revision of a compaction, members that ran it return the hash from before it, and etcd 3.5 none. If nothing has been
 		// written since, only the hash of the latest revision is the same everywhere.
@@ -171,24 +179,15 @@ func (c *Checker) nextRevision(last int64, v *comparison) (int64, error) {
 }
 
 func (c *Checker) undecided(disputed bool, format string, args ...any) {
-	if c.h.Undecided != nil {
-		c.h.Undecided(fmt.Errorf("%w: %s", errs.ErrUnconfirmed, fmt.Sprintf(format, args...)), disputed)
-	}
-}
-
-func (c *Checker) voters() []uint64 {
-	if c.h.Voters == nil {
-		return append(c.h.Others(), c.h.ID)
-	}
-	return c.h.Voters()
+	c.onUndecided(fmt.Errorf("%w: %s", errs.ErrUnconfirmed, fmt.Sprintf(format, args...)), disputed)
 }
 
 // alone reports whether this member is the only voter.
-func (c *Checker) alone() bool { return slices.Equal(c.voters(), []uint64{c.h.ID}) }
+func (c *Checker) alone() bool { return slices.Equal(c.h.Peers.Voters(), []uint64{c.h.ID}) }
 
 // tally runs one round. One that fails counts nobody.
 func (c *Checker) tally(ctx context.Context, revision int64, patience time.Duration, brief bool) (*comparison, error) {
-	failed := &comparison{ballot: ballot{voters: len(c.voters())}}
+	failed := &comparison{ballot: ballot{voters: len(c.h.Peers.Voters())}}
 	v, err := c.compare(ctx, revision, c.running, patience, brief)
 	if errors.Is(err, mvcc.ErrCompacted) {
 		return failed, nil
@@ -197,13 +196,13 @@ func (c *Checker) tally(ctx context.Context, revision int64, patience time.Durat
 	}
 	// Equal hashes at one revision leave open whether a peer has more revisions for the same log entries. After a read index this
 	// member has applied all that the peers had when they responded, so it must have their revisions too.
-	now, err := c.h.Revision()
+	now, err := c.h.Store.Revision()
 	ahead := func(h mvcc.HashKV) bool { return h.Revision > now }
 	if err == nil && slices.ContainsFunc(slices.Collect(maps.Values(v.hashes)), ahead) {
-		if c.h.ReadIndex(ctx) != nil {
+		if c.h.Reads.Wait(ctx) != nil {
 			return failed, nil
 		}
-		now, err = c.h.Revision()
+		now, err = c.h.Store.Revision()
 	}
 	if err != nil {
 		return failed, err

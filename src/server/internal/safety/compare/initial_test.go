@@ -10,6 +10,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/safety/standing"
 	"quoin.dev/storage/mvcc"
 )
 
@@ -75,7 +76,7 @@ func TestInitial(t *testing.T) {
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 				defer cancel()
-				err := New(host, Options{Patience: patience}).Initial(ctx)
+				err := checkerOf(host, Options{Patience: patience}).Initial(ctx)
 				if c.want == nil {
 					g.Expect(err).NotTo(HaveOccurred())
 				} else {
@@ -102,7 +103,7 @@ func TestInitialCatchesUpWithPeersThatAreAhead(t *testing.T) {
 		host := w.host()
 		host.ReadIndex = func(context.Context) error { w.now = 12; return nil }
 		host.Undecided = func(reason error, _ bool) { t.Error(reason) }
-		NewWithT(t).Expect(New(host, Options{Patience: patience}).Initial(t.Context())).To(Succeed())
+		NewWithT(t).Expect(checkerOf(host, Options{Patience: patience}).Initial(t.Context())).To(Succeed())
 	})
 }
 
@@ -112,7 +113,7 @@ func TestInitialEndsWithItsContext(t *testing.T) {
 		w.slow[1] = time.Hour
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		g.Expect(New(w.host(), Options{Patience: patience}).Initial(ctx)).To(MatchError(context.DeadlineExceeded))
+		g.Expect(checkerOf(w.host(), Options{Patience: patience}).Initial(ctx)).To(MatchError(context.DeadlineExceeded))
 		time.Sleep(2 * time.Hour) // the hash ends by itself
 	})
 }
@@ -131,7 +132,7 @@ func TestInitialLogsItsResult(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := three(hashes[0], hashes[1], hashes[2])
 			w.slow[3], w.readFails = time.Millisecond, io.EOF // no read index is needed while no peer is ahead
-			_ = decide(t, New(w.host(), Options{Patience: patience}).Initial)
+			_ = decide(t, checkerOf(w.host(), Options{Patience: patience}).Initial)
 			w.logs = w.logs.FilterFieldKey("revision")
 			NewWithT(t).Expect(w.logged()).To(Equal(want), "%v", hashes)
 		})
@@ -142,7 +143,7 @@ func TestInitialReturnsALocalFailure(t *testing.T) {
 	for call := range 3 {
 		synctest.Test(t, func(t *testing.T) {
 			w := three(1, 1, 1)
-			c := New(failCall(w, w.host(), call, io.EOF), Options{Patience: patience})
+			c := checkerOf(failCall(w, w.host(), call, io.EOF), Options{Patience: patience})
 			NewWithT(t).Expect(decide(t, c.Initial)).To(MatchError(io.EOF), "call %d", call)
 		})
 	}
@@ -152,7 +153,7 @@ func TestPeersThatAreAheadProveNothingWithoutAReadIndex(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := three(1, 1, 1)
 		w.now, w.readFails = 9, io.EOF
-		NewWithT(t).Expect(decide(t, New(w.host(), Options{Patience: patience}).Initial)).To(MatchError(context.DeadlineExceeded))
+		NewWithT(t).Expect(decide(t, checkerOf(w.host(), Options{Patience: patience}).Initial)).To(MatchError(context.DeadlineExceeded))
 	})
 }
 
@@ -165,7 +166,7 @@ func TestPausesGrowOnlyWhileNobodyOpposes(t *testing.T) {
 				rounds = append(rounds, time.Since(begun))
 				return ballot{opponents: opponents}, nil
 			}
-			c := New(three(1, 1, 1).host(), Options{Patience: patience})
+			c := checkerOf(three(1, 1, 1).host(), Options{Patience: patience})
 			err := decide(t, func(ctx context.Context) error { return c.repeat(ctx, next, noLimit) })
 			g.Expect(err).To(MatchError(context.DeadlineExceeded))
 			last, before := rounds[len(rounds)-1], rounds[len(rounds)-2]
@@ -190,7 +191,7 @@ func TestSilenceIsReportedAfterAThirdOfTheTimeout(t *testing.T) {
 				b, ballots = ballots[0], ballots[1:]
 				return b, nil
 			}
-			err := New(host, Options{Patience: patience}).repeat(t.Context(), next, noLimit)
+			err := checkerOf(host, Options{Patience: patience}).repeat(t.Context(), next, noLimit)
 			if err != nil || reported != c.reports {
 				t.Errorf("%+v: reported %t, error %v", c, reported, err)
 			}
@@ -199,7 +200,7 @@ func TestSilenceIsReportedAfterAThirdOfTheTimeout(t *testing.T) {
 }
 
 func TestRevisionChangesOnlyIfItCannotBeCompared(t *testing.T) {
-	c, compacted := New(three(1, 1, 1).host(), Options{}), same(1)
+	c, compacted := checkerOf(three(1, 1, 1).host(), Options{}), same(1)
 	compacted.CompactRevision++
 	for name, tc := range map[string]struct {
 		last int64
@@ -217,7 +218,7 @@ func TestRevisionChangesOnlyIfItCannotBeCompared(t *testing.T) {
 }
 
 func TestPeersThatCanHashOnlyTheirLatestRevisionDecide(t *testing.T) {
-	for own, want := range map[uint32]error{1: nil, 2: ErrOutvoted} {
+	for own, want := range map[uint32]error{1: nil, 2: standing.ErrOutvoted} {
 		synctest.Test(t, func(t *testing.T) {
 			w := three(own, 1, 1)
 			host := stateHost(w, "aaa")
@@ -227,7 +228,7 @@ func TestPeersThatCanHashOnlyTheirLatestRevisionDecide(t *testing.T) {
 				}
 				return same(1), nil
 			}
-			if err := decide(t, New(host, Options{Patience: patience}).Initial); err != want {
+			if err := decide(t, checkerOf(host, Options{Patience: patience}).Initial); err != want {
 				t.Errorf("hash %d: got %v, want %v", own, err, want)
 			}
 		})
@@ -238,12 +239,12 @@ func TestRecheckAndCompareWithDoNotReportToTheHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, host, disputed := NewWithT(t), three(1, 2, 3).host(), false
 		host.Undecided = func(reason error, _ bool) { t.Error(reason) }
-		g.Expect(decide(t, New(host, Options{Patience: patience}).Recheck)).To(MatchError(context.DeadlineExceeded))
+		g.Expect(decide(t, checkerOf(host, Options{Patience: patience}).Recheck)).To(MatchError(context.DeadlineExceeded))
 
 		host.Ask = three(1, 2, 1).host().Ask
 		with := func(peer uint64) error {
 			return decide(t, func(ctx context.Context) error {
-				return New(host, Options{}).CompareWith(ctx, peer, patience, func(_ error, d bool) { disputed = d })
+				return checkerOf(host, Options{}).CompareWith(ctx, peer, patience, func(_ error, d bool) { disputed = d })
 			})
 		}
 		g.Expect(with(3)).To(Succeed())

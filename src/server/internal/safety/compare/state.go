@@ -56,18 +56,18 @@ func (c *Checker) countStates(own apply.Digest, got responses[apply.Digest]) bal
 	for id, err := range got.errors {
 		excused[id] = errors.Is(err, errs.ErrNoState)
 	}
-	return count(c.h.ID, c.voters(), states, excused)
+	return count(c.h.ID, c.h.Peers.Voters(), states, excused)
 }
 
 // collectStates requests the state at index from all peers. With brief, it returns as soon as the voters confirm the local one.
 func (c *Checker) collectStates(ctx context.Context, index uint64, timeout time.Duration, brief bool) (*stateRound, error) {
-	own, err := c.h.State(index)
+	own, err := c.h.Store.DigestAt(index)
 	if err != nil {
 		return nil, err
 	}
 	begun := time.Now()
-	ask := func(ctx context.Context, id uint64) (apply.Digest, error) { return c.h.AskState(ctx, id, index) }
-	got := collect(ctx, c.h.Others(), ask, func(got responses[apply.Digest]) time.Duration {
+	ask := func(ctx context.Context, id uint64) (apply.Digest, error) { return c.h.Peers.DigestAt(ctx, id, index) }
+	got := collect(ctx, c.h.Peers.Others(), ask, func(got responses[apply.Digest]) time.Duration {
 		switch b := c.countStates(own, got); {
 		case brief && b.prevails:
 			return 0
@@ -86,7 +86,7 @@ func (c *Checker) stateRounds() round {
 	forgotten := true
 	return func(ctx context.Context, patience time.Duration, _ bool) (ballot, error) {
 		if forgotten { // otherwise the index stays, so that slow peers can reach it
-			index = c.h.Applied()
+			index = c.h.Applied.Load()
 		}
 		r, err := c.collectStates(ctx, index, min(patience, 4*c.o.Patience), true) // a silent peer must not delay the next round for long
 		forgotten = errors.Is(err, errs.ErrStateForgotten)
@@ -109,7 +109,7 @@ func (c *Checker) stateRounds() round {
 
 // checkState is the leader's periodic comparison of states.
 func (c *Checker) checkState(ctx context.Context) {
-	r, err := c.collectStates(ctx, c.h.Applied(), c.o.Patience, false)
+	r, err := c.collectStates(ctx, c.h.Applied.Load(), c.o.Patience, false)
 	if err != nil || ctx.Err() != nil {
 		return
 	}
@@ -119,7 +119,7 @@ func (c *Checker) checkState(ctx context.Context) {
 
 // logStates logs how each peer differs from this member.
 func (c *Checker) logStates(r *stateRound) {
-	for _, id := range c.h.Others() {
+	for _, id := range c.h.Peers.Others() {
 		if theirs, responded := r.values[id]; responded && theirs != r.values[c.h.ID] {
 			c.logState(r, id)
 		}

@@ -11,12 +11,13 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/safety/standing"
 	"quoin.dev/storage/state/apply"
 )
 
 // stateHost has equal keys everywhere. Each letter of members is one member, starting with this one: a and b and c are states, A is a
 // with another advisory part, e is an etcd member, - is down, ? never responds, s is a slow a, and f has forgotten the first index.
-func stateHost(w *world, members string) Host {
+func stateHost(w *world, members string) fakeHost {
 	h, applied := w.host(), uint64(0)
 	var others []uint64
 	for id := uint64(2); id <= uint64(len(members)); id++ {
@@ -80,7 +81,7 @@ func TestStateComparison(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g, w := NewWithT(t), three(1, 1, 1)
 				w.leads = true
-				checker := New(stateHost(w, members), Options{Patience: patience})
+				checker := checkerOf(stateHost(w, members), Options{Patience: patience})
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
 				if err := checker.Initial(ctx); c.initial != nil {
@@ -103,7 +104,7 @@ func TestSlowPeerGetsMoreTimeForItsState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		NewWithT(t).Expect(New(stateHost(three(1, 1, 1), "as-"), Options{Patience: patience}).Initial(ctx)).To(Succeed())
+		NewWithT(t).Expect(checkerOf(stateHost(three(1, 1, 1), "as-"), Options{Patience: patience}).Initial(ctx)).To(Succeed())
 	})
 }
 
@@ -128,8 +129,8 @@ func TestOnlyAMajorityThatAgreesOnEverythingOutvotes(t *testing.T) {
 			w.hashes = three(c.keys[0], c.keys[1], c.keys[2]).hashes
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			err := New(host, Options{Patience: patience}).Initial(ctx)
-			g.Expect(errors.Is(err, ErrOutvoted)).To(Equal(c.outvoted), "%v: %v", c, err)
+			err := checkerOf(host, Options{Patience: patience}).Initial(ctx)
+			g.Expect(errors.Is(err, standing.ErrOutvoted)).To(Equal(c.outvoted), "%v: %v", c, err)
 			g.Expect(c.outvoted || w.differs > 0).To(BeTrue(), "%v: it must stop serving", c)
 			time.Sleep(time.Second) // for the responses that nobody waits for
 		})
@@ -147,7 +148,7 @@ func TestStateIsComparedSoonAfterAPeerReturns(t *testing.T) {
 			}
 			return ask(ctx, id, index)
 		}
-		g.Expect(New(host, Options{Patience: patience}).Initial(t.Context())).To(Succeed())
+		g.Expect(checkerOf(host, Options{Patience: patience}).Initial(t.Context())).To(Succeed())
 		g.Expect(time.Since(w.begun)).To(BeNumerically("<=", time.Hour+2*longestPause))
 	})
 }
@@ -164,7 +165,7 @@ func TestDisputeSaysWhatDiffers(t *testing.T) {
 			g, host := NewWithT(t), stateHost(three(c.keys, 1, 1), c.states)
 			var reason error
 			host.Undecided = func(why error, disputed bool) { reason = map[bool]error{true: why}[disputed] }
-			g.Expect(decide(t, New(host, Options{Patience: patience}).Initial)).To(MatchError(context.DeadlineExceeded))
+			g.Expect(decide(t, checkerOf(host, Options{Patience: patience}).Initial)).To(MatchError(context.DeadlineExceeded))
 			g.Expect(reason).To(MatchError(ContainSubstring(c.reason)))
 		})
 	}
@@ -181,7 +182,7 @@ func TestDifferentStatesAreLoggedWithAVerdict(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			g, w := NewWithT(t), three(1, 1, 1)
-			checker := New(stateHost(w, members), Options{Patience: patience})
+			checker := checkerOf(stateHost(w, members), Options{Patience: patience})
 			expectLogged := func(prefix string) {
 				logged := w.logs.FilterFieldKey("raft-index").All()
 				w.logs.TakeAll()
@@ -209,7 +210,7 @@ func TestIndexChangesOnlyIfAStateIsForgotten(t *testing.T) {
 			indexes = append(indexes, index)
 			return apply.Digest{}, []error{errs.ErrStateForgotten, nil, nil, io.EOF}[len(indexes)-1]
 		}
-		g.Expect(decide(t, New(host, Options{Patience: patience}).Initial)).To(MatchError(io.EOF))
+		g.Expect(decide(t, checkerOf(host, Options{Patience: patience}).Initial)).To(MatchError(io.EOF))
 		g.Expect(indexes).To(Equal([]uint64{1, 2, 2, 2}))
 	})
 }
@@ -219,7 +220,7 @@ func TestMemberWithoutItsOwnStateReachesNoVerdict(t *testing.T) {
 		g, w := NewWithT(t), three(2, 1, 1)
 		host := stateHost(w, "baa")
 		host.State = func(uint64) (apply.Digest, error) { return apply.Digest{}, io.EOF }
-		checker := New(host, Options{Patience: patience})
+		checker := checkerOf(host, Options{Patience: patience})
 		checker.checkState(t.Context())
 		g.Expect(w.alarms).To(BeEmpty())
 		g.Expect(decide(t, checker.Initial)).To(MatchError(context.DeadlineExceeded))

@@ -12,7 +12,7 @@ import (
 // still hash its revision, unless they have compacted since. If they already differ there, it completes a majority.
 
 // MaySend compares the keys with some voters before a snapshot, and returns false if one differs and no majority shows who is right.
-// The receiver counts toward a majority, but is no opponent if it differs. If a majority is against this member, it calls Host.Differs.
+// The receiver counts toward a majority, but is no opponent if it differs. If a majority is against this member, it calls Findings.Differs.
 func (c *Checker) MaySend(ctx context.Context, receiver uint64, voters []uint64, timeout time.Duration) bool {
 	return c.compareRevisions(ctx, voters, nil, receiver, timeout) != disputed
 }
@@ -53,7 +53,7 @@ func (c *Checker) compareRevisions(ctx context.Context, voters, opponents []uint
 		opponents = slices.Concat(opponents, differing)
 		unanswered := slices.ContainsFunc(opponents, func(id uint64) bool { return !slices.Contains(differing, id) })
 		if b.verdict == outvoted {
-			c.h.Differs() // only a suspicion: until the others have caught up, they need its hash and its vote
+			c.h.Findings.Differs() // only a suspicion: until the others have caught up, they need its hash and its vote
 			return outnumbered
 		}
 		if b.verdict == confirmed && !unanswered {

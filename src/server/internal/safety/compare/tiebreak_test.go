@@ -18,7 +18,7 @@ import (
 
 // revisionHost has a voter for each word, starting with this member, and a revision for each letter. "-" is down, "*" has compacted,
 // and "?" is the witness.
-func revisionHost(w *world, voters string) (h Host, witness uint64) {
+func revisionHost(w *world, voters string) (h fakeHost, witness uint64) {
 	words := strings.Fields(voters)
 	var ids []uint64
 	for i, word := range words {
@@ -64,7 +64,7 @@ func TestCompareRevisions(t *testing.T) {
 	} {
 		w := new(world)
 		host, witness := revisionHost(w, voters)
-		got := New(host, Options{}).compareRevisions(t.Context(), host.Voters(), nil, witness, time.Minute)
+		got := checkerOf(host, Options{}).compareRevisions(t.Context(), host.Voters(), nil, witness, time.Minute)
 		if suspected := w.differs > 0; got != want || suspected != (want == outnumbered) {
 			t.Errorf("%s: verdict %d, want %d; suspected: %t", voters, got, want, suspected)
 		}
@@ -75,7 +75,7 @@ func TestCompareRevisions(t *testing.T) {
 func TestOnlyVotersBeyondARevisionHashItAgain(t *testing.T) {
 	g, w := NewWithT(t), new(world)
 	host, _ := revisionHost(w, "ab abc abcd")
-	g.Expect(New(host, Options{}).MaySend(t.Context(), 3, host.Voters(), time.Minute)).To(BeTrue())
+	g.Expect(checkerOf(host, Options{}).MaySend(t.Context(), 3, host.Voters(), time.Minute)).To(BeTrue())
 	g.Expect(w.asked).To(ConsistOf("1 at 0", "2 at 0", "3 at 0", "2 at 2", "3 at 2"))
 }
 
@@ -83,7 +83,7 @@ func TestVoterThatIsBehindBreaksATieAtStartup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, w := NewWithT(t), new(world)
 		host, _ := revisionHost(w, "abc xbc a")
-		g.Expect(decide(t, New(host, Options{Patience: patience}).Initial)).To(Succeed())
+		g.Expect(decide(t, checkerOf(host, Options{Patience: patience}).Initial)).To(Succeed())
 		g.Expect(w.logged()).To(HaveExactElements(skipped, inconsistent, HaveSuffix("passed at the revision of a member that is behind")))
 	})
 }

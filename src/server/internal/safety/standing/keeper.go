@@ -22,7 +22,7 @@ type Deps struct {
 	Health  *health.State
 	// Store returns once a standing is on disk.
 	Store func(lineage.Standing)
-	// Compare is compare.Checker.Initial, and Pause the time between two that are not final.
+	// Compare is compare.Arbiter.Compare, and Pause the time between two that are not final.
 	Compare func(context.Context) error
 	Pause   time.Duration
 	// PeerContests reports whether a voter that takes part in comparisons may lack a write that etcd has acknowledged.
@@ -46,7 +46,7 @@ type Keeper struct {
 	first   error         // the result of the comparison at startup
 }
 
-// New returns the Keeper of a member that has stored a standing. The caller must call Start and then Run, unless the status is Outvoted.
+// New returns the Keeper of a member that has stored a standing. The caller must call Start and then Run, unless StartsOutvoted holds.
 func New(d Deps, p Policy, stored lineage.Standing) *Keeper {
 	k := &Keeper{Deps: d, wake: make(chan struct{}, 1), decided: make(chan struct{})}
 	k.current.Store(new(restore(stored, p)))
@@ -71,7 +71,16 @@ func (k *Keeper) Start(alarmed bool) {
 // Send handles an event, and returns once its effects are on disk.
 func (k *Keeper) Send(e Event) { k.send(e, nil) }
 
-// Undecided is compare.Host.Undecided. Silence is no evidence: it neither starts nor ends a dispute.
+// Alarmed handles a change of the CORRUPT alarm that names this member.
+func (k *Keeper) Alarmed(raised bool) {
+	if raised {
+		k.Send(Raise)
+	} else {
+		k.Send(Disarm)
+	}
+}
+
+// Undecided is compare.Findings.Undecided. Silence is no evidence: it neither starts nor ends a dispute.
 func (k *Keeper) Undecided(reason error, disputed bool) {
 	if disputed {
 		k.send(Dispute, reason)

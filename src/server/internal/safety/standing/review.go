@@ -9,8 +9,10 @@ import (
 	"go.uber.org/zap"
 
 	"quoin.dev/server/errs"
-	"quoin.dev/server/internal/safety/compare"
 )
+
+// ErrOutvoted is errs.ErrDiffers, if a majority of all voters agrees on other data, in its keys and its apply.Digest alike.
+var ErrOutvoted = fmt.Errorf("%w", errs.ErrDiffers)
 
 // ReviewInterval is how often a member that is not sound checks whether it can be confirmed or repaired now.
 const ReviewInterval = time.Minute
@@ -91,7 +93,7 @@ func (k *Keeper) compare(ctx context.Context, binding bool) (Event, error) {
 	for checked := false; ; {
 		k.Send(begin)
 		err := k.Compare(ctx)
-		switch outvoted := errors.Is(err, compare.ErrOutvoted); {
+		switch outvoted := errors.Is(err, ErrOutvoted); {
 		case err == nil:
 			return confirm, nil
 		case !errors.Is(err, errs.ErrDiffers):

@@ -16,7 +16,6 @@ import (
 	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/data/lineage"
-	"quoin.dev/server/internal/safety/compare"
 )
 
 // TestReviews runs a Keeper for ten minutes. It is confirmed at startup, and then suspected. Each letter of results is one comparison:
@@ -63,7 +62,7 @@ func TestReviews(t *testing.T) {
 					if letter == 's' {
 						k.Send(Suspect)
 					}
-					return map[byte]error{'n': errs.ErrDiffers, 'o': compare.ErrOutvoted}[letter]
+					return map[byte]error{'n': errs.ErrDiffers, 'o': ErrOutvoted}[letter]
 				},
 			}, Repair, lineage.Standing{})
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
@@ -128,7 +127,7 @@ func TestOutvotedMemberStopsServingBeforeTheSecondComparison(t *testing.T) {
 	for _, obstacle := range []error{nil, io.EOF} {
 		w, f := NewWithT(t), newFixture(lineage.Standing{})
 		var statuses []Status
-		f.Compare = func(context.Context) error { statuses = append(statuses, f.State().Status); return compare.ErrOutvoted }
+		f.Compare = func(context.Context) error { statuses = append(statuses, f.State().Status); return ErrOutvoted }
 		f.Obstacle, f.Repair = func() error { return obstacle }, func() error { return nil }
 		_, repairs := f.review(t.Context(), true)
 		w.Expect(statuses).To(Equal([]Status{Sound, Suspected}))
@@ -141,10 +140,10 @@ func TestContestingMajorityIsComparedAfterEachPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, f, comparisons := NewWithT(t), newFixture(lineage.Standing{}), 0
 		f.PeerContests = func() bool { return true }
-		f.Compare = func(context.Context) error { comparisons++; return compare.ErrOutvoted }
+		f.Compare = func(context.Context) error { comparisons++; return ErrOutvoted }
 		time.AfterFunc(f.Pause*5/2, f.Stopper.Stop)
 		result, _ := f.review(t.Context(), true)
-		w.Expect(result).To(MatchError(compare.ErrOutvoted))
+		w.Expect(result).To(MatchError(ErrOutvoted))
 		w.Expect(comparisons).To(Equal(3))
 		w.Expect(f.State().Status).To(Equal(Disputed))
 		w.Expect(f.logs.All()[0].ContextMap()["error"]).To(ContainSubstring("a request which etcd may have acknowledged"))

@@ -1,5 +1,5 @@
 // Package standing owns the answer to "is this member's data right?". Detectors send events, step decides, and the member's conditions
-// and the stored lineage.Standing follow from the state. corrupt/README.md has the design.
+// and the stored lineage.Standing follow from the state. compare/README.md has the design.
 package standing
 
 import "quoin.dev/server/internal/data/lineage"

@@ -30,7 +30,7 @@ func churn(m *Member) (stop func()) {
 				{LeaseGrant: &pb.LeaseGrantRequest{ID: id, TTL: 600}}, {AuthRoleAdd: &pb.AuthRoleAddRequest{Name: "churn"}},
 				{LeaseRevoke: &pb.LeaseRevokeRequest{ID: id - 3}}, {AuthRoleDelete: &pb.AuthRoleDeleteRequest{Role: "churn"}},
 			} {
-				_, _ = m.Propose(ctx, r)
+				_, _ = m.Proposer.Propose(ctx, r)
 			}
 		}
 	})
@@ -60,7 +60,7 @@ func TestStateIsComparedAtStartup(t *testing.T) {
 		w.Expect(c.members[i].ReadIndex(t.Context())).To(Succeed())
 		defer churn(leader)()
 
-		self, _ := leader.store.Cluster().Member(c.members[i].id)
+		self, _ := leader.Store.Cluster().Member(c.members[i].ID)
 		moved := self
 		moved.PeerURLs = append([]string{"http://127.0.0.1:1"}, self.PeerURLs...)
 		alarm := &pb.AlarmMember{MemberID: 99, Alarm: 9}
@@ -85,7 +85,7 @@ func TestStateIsComparedAtStartup(t *testing.T) {
 			c.stop(i)
 			rewriteRows(t, c.cfgs[i], func(rows schema.Writer) { harmless(rows); step.change(rows) })
 			c.start(t, i)
-			if err := c.members[i].CompareFirst(soonCtx(t)); step.want == nil {
+			if err := c.members[i].Arbiter.CompareFirst(soonCtx(t)); step.want == nil {
 				w.Expect(err).NotTo(HaveOccurred())
 			} else {
 				w.Expect(err).To(MatchError(step.want), "step %d", n)
@@ -105,20 +105,20 @@ func TestStateIsComparedPeriodically(t *testing.T) {
 		i := (c.indexOf(leader) + 1) % 3
 		defer churn(leader)()
 		advance := func() {
-			w.Eventually(leader.store.Applied.Load, soon).Should(BeNumerically(">", leader.store.Applied.Load()+100))
+			w.Eventually(leader.Store.Applied.Load, soon).Should(BeNumerically(">", leader.Store.Applied.Load()+100))
 		}
 		c.stop(i)
 		advance()
 		c.start(t, i)
-		w.Expect(c.members[i].CompareFirst(soonCtx(t))).To(Succeed())
+		w.Expect(c.members[i].Arbiter.CompareFirst(soonCtx(t))).To(Succeed())
 		advance()
 		w.Expect(leader.alarmNames(t)).To(BeEmpty())
 
 		m := c.members[i]
-		m.store.LockApply()
-		w.Expect(m.View(func(s *apply.State) error { return s.Auth.AddRole("only here") })).To(Succeed())
-		m.store.UnlockApply()
-		w.Eventually(func() []string { return leader.alarmNames(t) }, soon).Should(Equal([]string{fmt.Sprintf("%x CORRUPT", m.id)}))
+		m.Store.LockApply()
+		w.Expect(m.Store.View(func(s *apply.State) error { return s.Auth.AddRole("only here") })).To(Succeed())
+		m.Store.UnlockApply()
+		w.Eventually(func() []string { return leader.alarmNames(t) }, soon).Should(Equal([]string{fmt.Sprintf("%x CORRUPT", m.ID)}))
 		w.Eventually(m.Trusted, soon).Should(MatchError(errs.ErrDiffers))
 	})
 }
@@ -128,7 +128,7 @@ func TestHasKeysAnswersForARevision(t *testing.T) {
 		w, m := NewWithT(t), startReady(t, singleConfig(t))
 		m.put(t, "key", "value")
 		w.Expect(m.do(t, &pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{Key: []byte("key")}})).To(Succeed())
-		w.Expect(m.store.HasKeys(2)).To(BeTrue())
-		w.Expect(m.store.HasKeys(3)).To(BeFalse())
+		w.Expect(m.Store.HasKeys(2)).To(BeTrue())
+		w.Expect(m.Store.HasKeys(3)).To(BeFalse())
 	})
 }

@@ -1,4 +1,4 @@
-package member
+package compare
 
 import (
 	"context"
@@ -13,35 +13,35 @@ import (
 
 // settleContest compares a member that an earlier release has left as contested with each voter. A majority proves nothing, because it
 // may lack the same write.
-func (m *Member) settleContest(ctx context.Context) {
-	if !m.standing.State().Contested || m.abstains() {
+func (a *Arbiter) settleContest(ctx context.Context) {
+	if !a.Standing.State().Contested || a.abstains() {
 		return
 	}
-	voters := m.topology.Voters()
+	voters := a.Peers.Voters()
 	agreed := make([]bool, len(voters))
 	var comparing sync.WaitGroup
 	for i, id := range voters {
-		comparing.Go(func() { agreed[i] = id == m.id || m.agreesWith(ctx, id) })
+		comparing.Go(func() { agreed[i] = id == a.ID || a.agreesWith(ctx, id) })
 	}
 	comparing.Wait()
 	if !slices.Contains(agreed, false) {
-		m.standing.Send(standing.Uncontest)
+		a.Standing.Send(standing.Uncontest)
 	}
 }
 
 // agreesWith reports whether a peer has the same data. If it has other keys, this member stops serving its own.
-func (m *Member) agreesWith(ctx context.Context, peer uint64) bool {
-	scan, _ := m.hashTimes()
-	timeout := m.recheckTimeout() + scan
+func (a *Arbiter) agreesWith(ctx context.Context, peer uint64) bool {
+	scan, _ := a.hashTimes()
+	timeout := a.recheckTimeout() + scan
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err := m.checker.CompareWith(ctx, peer, timeout, func(_ error, differs bool) {
+	err := a.checker.CompareWith(ctx, peer, timeout, func(_ error, differs bool) {
 		if differs {
-			m.logger.Error("this member rejected a request that etcd may have acknowledged, and now differs from a peer; compare their keys before you rebuild one",
+			a.Logger.Error("this member rejected a request that etcd may have acknowledged, and now differs from a peer; compare their keys before you rebuild one",
 				zap.String("peer-id", membership.FormatID(peer)))
-			m.standing.Send(standing.Lack)
+			a.Standing.Send(standing.Lack)
 		}
-		if differs || m.transport.ActiveSince(peer).IsZero() {
+		if differs || a.Peers.Transport.ActiveSince(peer).IsZero() {
 			cancel()
 		}
 	})
