@@ -11,9 +11,6 @@ import (
 	"quoin.dev/storage/state/membership"
 )
 
-// firstTerm is the term of the entries that add the initial members.
-const firstTerm = 1
-
 // writeDB converts the source's database into that of an initial member of the new cluster.
 func (m *Member) writeDB(name string, source Source) (err error) {
 	b, revision, err := source(name)
@@ -39,7 +36,7 @@ func (m *Member) writeDB(name string, source Source) (err error) {
 			zap.String("added-peer-id", membership.FormatID(peer.ID)), zap.Strings("added-peer-peer-urls", peer.PeerURLs),
 			zap.Bool("added-peer-is-learner", peer.IsLearner))
 	}
-	b.CommitNewLog(backend.Applied{Index: uint64(len(m.initialMembers)), Term: firstTerm, ConfState: m.confState()})
+	b.CommitNewLog(backend.Applied{Index: uint64(len(m.initialMembers)), Term: membership.BootstrapTerm, ConfState: m.confState()})
 	return b.Flush()
 }
 

@@ -26,7 +26,7 @@ func (m *Member) writeWAL(snapDir string) (err error) {
 			return err
 		}
 		entries = append(entries, &raftpb.Entry{
-			Type: raftpb.EntryConfChange.Enum(), Term: new(uint64(firstTerm)), Index: new(uint64(i + 1)), Data: change,
+			Type: raftpb.EntryConfChange.Enum(), Term: new(uint64(membership.BootstrapTerm)), Index: new(uint64(i + 1)), Data: change,
 		})
 	}
 	last := uint64(len(entries))
@@ -35,7 +35,7 @@ func (m *Member) writeWAL(snapDir string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, w.Close()) }()
-	state := &raftpb.HardState{Term: new(uint64(firstTerm)), Vote: new(m.initialMembers[0].ID), Commit: new(last)}
+	state := &raftpb.HardState{Term: new(uint64(membership.BootstrapTerm)), Vote: new(m.initialMembers[0].ID), Commit: new(last)}
 	if err := w.Append(state, entries); err != nil {
 		return err
 	}
@@ -48,10 +48,10 @@ func (m *Member) writeWAL(snapDir string) (err error) {
 	}
 	err = dir.Save(&raftpb.Snapshot{
 		Data:     membership.EncodeImage(m.initialMembers, nil, ""),
-		Metadata: &raftpb.SnapshotMetadata{Index: new(last), Term: new(uint64(firstTerm)), ConfState: m.confState()},
+		Metadata: &raftpb.SnapshotMetadata{Index: new(last), Term: new(uint64(membership.BootstrapTerm)), ConfState: m.confState()},
 	})
 	if err != nil {
 		return err
 	}
-	return w.AppendSnapshot(wal.Mark{Index: last, Term: firstTerm, ConfState: m.confState()})
+	return w.AppendSnapshot(wal.Mark{Index: last, Term: membership.BootstrapTerm, ConfState: m.confState()})
 }

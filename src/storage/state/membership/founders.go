@@ -6,6 +6,9 @@ import (
 	"quoin.dev/pkg/clusterurl"
 )
 
+// BootstrapTerm is the term of the entries that add the initial members of a new or restored cluster. Elections start at the next term.
+const BootstrapTerm = 1
+
 // ParseInitialCluster parses --initial-cluster into the initial members of a new cluster. They are sorted by id, which is also the
 // order of their bootstrap log entries. Every initial member must write identical entries, so the conf change contexts encode
 // these members unmodified, including the name.

@@ -88,3 +88,16 @@ func mustJSON(v any) []byte {
 	}
 	return b
 }
+
+// ConfStateOf returns members in raft's form.
+func ConfStateOf(members []Member) *raftpb.ConfState {
+	c := new(raftpb.ConfState)
+	for _, m := range members {
+		if m.IsLearner {
+			c.Learners = append(c.Learners, m.ID)
+		} else {
+			c.Voters = append(c.Voters, m.ID)
+		}
+	}
+	return c
+}

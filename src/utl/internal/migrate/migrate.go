@@ -10,7 +10,7 @@ import (
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/schema"
-	"quoin.dev/storage/wal"
+	"quoin.dev/storage/stopped"
 	"quoin.dev/utl/internal/storefile"
 )
 
@@ -122,24 +122,21 @@ func put(b *backend.Backend, v Version) {
 
 // minWALVersion returns the oldest version that supports all WAL entries that a member may still replay.
 func (o *Options) minWALVersion() (needed Version, err error) {
-	dir := layout.WALDir(o.DataDir)
-	marks, err := wal.Marks(dir, wal.Options{Logger: o.File.Logger})
-	if err != nil {
+	files := stopped.At(layout.SnapDir(o.DataDir), layout.WALDir(o.DataDir))
+	if err := files.ReadLog(); err != nil {
 		return needed, fmt.Errorf("failed to read the WAL: %w", err)
 	}
-	var from uint64
-	for _, m := range marks {
-		from = max(from, m.Index)
+	if files.InObsolete != nil { // quoin would start, but etcd reads every segment
+		return needed, fmt.Errorf("failed to read the WAL: %w", files.InObsolete)
 	}
-	_, err = wal.Records(dir, wal.Options{Logger: o.File.Logger}, func(r wal.Record) error {
-		if r.Entry == nil || r.Entry.GetIndex() <= from {
-			return nil
+	for _, e := range files.Log.Entries {
+		of, err := Needs(e)
+		if err != nil {
+			return needed, err
 		}
-		of, err := Needs(r.Entry)
 		needed = needed.max(of)
-		return err
-	})
-	return needed, err
+	}
+	return needed, nil
 }
 
 func (o *Options) force(b *backend.Backend) error {

@@ -32,7 +32,7 @@ func rank(a, b candidate) int {
 func (r *Recovery) choose() error {
 	var all []candidate
 	for i, s := range r.survivors {
-		if s.corrupt && len(r.survivors)+len(r.options.Remotes) > 1 {
+		if s.corrupt() && len(r.survivors)+len(r.options.Remotes) > 1 {
 			return fmt.Errorf("the member in %s has a CORRUPT alarm: its data differs from that of its peers; recover from another survivor, "+
 				"or from this directory alone if you trust it", s.dir.Data)
 		}
@@ -101,7 +101,7 @@ func checkSameHistory(a, b *survivor) error {
 	}
 	return fmt.Errorf("the histories in %s (revision %d) and %s (revision %d) differ, so neither has all the data of the other; "+
 		"one may have started empty, or may have been restored or recovered before. Specify only the one whose data you want to keep",
-		a.dir.Data, a.revision, b.dir.Data, b.revision)
+		a.dir.Data, a.revision(), b.dir.Data, b.revision())
 }
 
 // includes reports whether a may hold all that b has committed, as far as their files can tell.
@@ -110,7 +110,7 @@ func includes(a, b *survivor) bool {
 		return false
 	}
 	// An entry creates at most one revision, and an empty store is at revision 1.
-	if b.revision > max(a.revision, 1)+int64(a.end.Index-a.applied.Index) {
+	if b.revision() > max(a.revision(), 1)+int64(a.end.Index-a.files.DB.Index) {
 		return false
 	}
 	first := max(a.from.Index, b.from.Index)
@@ -119,7 +119,7 @@ func includes(a, b *survivor) bool {
 			return false
 		}
 		// etcd and quoin may encode the initial members differently.
-		if index > first && a.termAt(index) > bootstrapTerm &&
+		if index > first && a.termAt(index) > membership.BootstrapTerm &&
 			!bytes.Equal(a.log.Entries[index-a.from.Index-1].GetData(), b.log.Entries[index-b.from.Index-1].GetData()) {
 			return false
 		}

@@ -5,11 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"quoin.dev/pkg/vfs"
 	"quoin.dev/storage/backend"
-	"quoin.dev/storage/layout"
 	"quoin.dev/storage/restore"
-	"quoin.dev/storage/snap"
 	"quoin.dev/storage/state/legacy"
 	"quoin.dev/utl/internal/offline"
 )
@@ -18,7 +15,7 @@ import (
 func (r *Recovery) buildDatabase(ctx context.Context, files owned, path string) (image []byte, err error) {
 	s := r.chosen
 	progress, done := r.options.Progress("writing the new database", s.lock.Size()), int64(0)
-	err = copyFile(ctx, files, s.dbPath, path, func(n int64) {
+	err = copyFile(ctx, files, s.files.DB.Path, path, func(n int64) {
 		done += n
 		progress(done)
 	})
@@ -34,7 +31,7 @@ func (r *Recovery) buildDatabase(ctx context.Context, files owned, path string) 
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, m.Close()) }()
-	for _, e := range s.plan.Log.Entries[s.applied.Index-s.from.Index:] {
+	for _, e := range s.plan.Log.Entries[s.files.DB.Index-s.from.Index:] {
 		if ctx.Err() != nil {
 			return nil, errInterrupted
 		}
@@ -52,11 +49,10 @@ func (r *Recovery) buildDatabase(ctx context.Context, files owned, path string) 
 
 // checkV2 rejects a member of etcd 3.5 or older whose v2 store is in use. That is not in the database, so the recovery would discard it.
 func (s *survivor) checkV2() error {
-	if s.sealed {
+	if !s.files.DB.Unsealed {
 		return nil
 	}
-	snapshot, _ := snap.ReadFile(vfs.OS(), snap.FilePath(layout.SnapDir(s.dir.Data), s.from)) // a complete log needs none
-	store, _ := legacy.ReplayV2(snapshot.GetData(), s.log.Entries)                            // an image that is not a v2 store is empty
+	store, _ := legacy.ReplayV2(s.files.SnapshotFile().GetData(), s.files.Log.Entries) // an image that is not a v2 store is empty
 	if len(store.Keys) == 0 && !store.AuthEnabled {
 		return nil
 	}

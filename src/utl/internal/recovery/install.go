@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
@@ -50,19 +51,36 @@ func (r *Recovery) replace(ctx context.Context) (err error) {
 	return s.moveDatabase(files)
 }
 
+var errWALChanged = errors.New("another process has changed the WAL")
+
 // openLog locks the WAL. The lock on the database keeps members out, but not a second recovery.
 func (s *survivor) openLog(files vfs.FS, logger *zap.Logger) (*wal.WAL, error) {
-	if s.copied {
-		logger = zap.NewNop() // the WAL would warn about the hidden file
+	read := *s.files
+	read.WALFS = files
+	o := read.WALOptions()
+	if !read.Short { // otherwise the WAL would warn about the hidden wal.SyncedFile
+		o.Logger = logger
 	}
-	log, contents, err := wal.Open(s.dir.walPath(), s.onDisk.from, wal.Options{FS: s.walFS(files), Logger: logger})
+	log, contents, err := wal.Open(read.WALDir, read.From, o)
 	if err != nil {
 		return nil, err
 	}
-	if endOf(s.onDisk.from, contents) != s.onDisk.end || contents.HardState.GetCommit() != s.onDisk.commit {
-		return nil, errors.Join(errors.New("another process has changed the WAL"), log.Close())
+	if endOf(read.From, contents) != endOf(read.From, read.Log) || contents.HardState.GetCommit() != read.Log.HardState.GetCommit() {
+		return nil, errors.Join(errWALChanged, log.Close())
 	}
 	return log, nil
+}
+
+// dropBound removes a wal.SyncedFile that a short log does not reach. That comes last, because the file keeps
+// the member from voting among its old peers.
+func (s *survivor) dropBound(files vfs.FS) error {
+	if !s.files.Short {
+		return nil
+	}
+	if err := files.Remove(s.files.SyncedPath()); err != nil {
+		return err
+	}
+	return files.SyncDir(s.dir.walPath())
 }
 
 // stage writes the database, the raft snapshot and the marker.
@@ -92,7 +110,7 @@ func (s *survivor) dropOldLog(files vfs.FS, log *wal.WAL) error {
 	if err != nil {
 		return err
 	}
-	for _, path := range segments {
+	for _, path := range slices.Concat(s.files.Obsolete, segments) { // log does not see the former
 		if err := files.Remove(path); err != nil {
 			return err
 		}

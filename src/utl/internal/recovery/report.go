@@ -66,7 +66,7 @@ func newReport(ranked []candidate, best *survivor) Report {
 	for _, c := range ranked {
 		s := Survivor{Member: memberOf(c.member), Position: c.end}
 		if c.local != nil {
-			s.DataDir, s.WALDir, s.Corrupt = c.local.dir.Data, c.local.dir.WAL, c.local.corrupt
+			s.DataDir, s.WALDir, s.Corrupt = c.local.dir.Data, c.local.dir.WAL, c.local.corrupt()
 		}
 		r.Survivors = append(r.Survivors, s)
 	}

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/version"
 	"quoin.dev/pkg/human"
@@ -19,41 +21,25 @@ import (
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/forcenew"
 	"quoin.dev/storage/layout"
-	"quoin.dev/storage/schema"
-	"quoin.dev/storage/snap"
 	"quoin.dev/storage/state/membership"
+	"quoin.dev/storage/stopped"
 	"quoin.dev/storage/wal"
 	"quoin.dev/utl/internal/storefile"
 )
-
-// bootstrapTerm is the term of the entries that a cluster has before its first election.
-const bootstrapTerm = 1
 
 // A survivor is a stopped member whose files are intact and belong together.
 type survivor struct {
 	dir         Dir
 	id, cluster uint64
 	lock        *backend.SalvageFile
+	files       *stopped.Files
 
-	// From the WAL.
+	// The log from which the survivor continues. It is that of files, unless the database was copied later.
 	from wal.Mark
 	log  *wal.Contents
 	end  Position
-	// copied is wal.IsCopy. onDisk differs from the above after preferDatabase.
-	copied bool
-	onDisk struct {
-		from   wal.Mark
-		end    Position
-		commit uint64
-	}
 
-	// From the database.
-	dbPath   string // differs from the usual one while a received snapshot is not in place
-	sealed   bool   // quoin has written it last
-	applied  backend.Applied
-	revision int64
-	members  *membership.Cluster
-	corrupt  bool // it has a CORRUPT alarm
+	members *membership.Cluster // of the database
 
 	plan  *forcenew.Plan
 	pause io.Closer // nil without Options.Pause
@@ -84,25 +70,10 @@ func openSurvivor(dir Dir, o Options) (_ *survivor, err error) {
 	case err != nil:
 		return nil, storefile.Explain(db, err, o.Logger)
 	}
-	s.copied = wal.IsCopy(dir.walPath(), vfs.OS())
-	if err := s.readLog(math.MaxUint64); errors.Is(err, fs.ErrPermission) {
-		return nil, storefile.Explain(dir.walPath(), err, o.Logger)
-	} else if err != nil {
-		return nil, s.damaged(err)
-	}
-	if err := s.readDatabase(db, o); err != nil {
+	if err := s.read(o); err != nil {
 		return nil, err
 	}
-	if s.copied && s.applied.Index < s.from.Index {
-		if err := s.readLog(s.applied.Index); err != nil {
-			return nil, s.damaged(err)
-		}
-	}
-	s.preferDatabase()
-	if err := s.checkParts(); err != nil {
-		return nil, err
-	}
-	s.plan, err = forcenew.NewPlan(forcenew.Survivor{ID: s.id, Members: s.members, Applied: s.applied.Index, From: s.from, Log: s.log})
+	s.plan, err = forcenew.NewPlan(forcenew.Survivor{ID: s.id, Members: s.members, Applied: s.files.DB.Index, From: s.from, Log: s.log})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir.Data, err)
 	}
@@ -129,16 +100,15 @@ func checkDir(dir Dir) error {
 	} else if err != nil {
 		return storefile.Explain(dir.Data, err, nil)
 	}
-	data, _ := layout.LastWALDir.Read(vfs.OS(), dir.member()) // etcd does not write it
-	// A damaged file holds no path. The member may have run on another operating system.
-	if last := strings.TrimSpace(string(data)); dir.WAL == "" && strings.ContainsAny(last, `/\`) {
+	if last := stopped.LastWALDir(vfs.OS(), dir.member()); dir.WAL == "" && last != "" && last != stopped.DefaultWALDir {
 		return fmt.Errorf("the member in %s last ran with a dedicated WAL directory; add --wal-dir %s, or wherever that directory is now",
 			dir.Data, human.ShellWord(last))
 	}
-	if _, err := os.ReadDir(dir.walPath()); errors.Is(err, fs.ErrPermission) {
+	hasLog, err := stopped.HasLog(dir.walPath(), vfs.OS())
+	if errors.Is(err, fs.ErrPermission) {
 		return storefile.Explain(dir.walPath(), err, nil)
 	}
-	if !wal.Exists(dir.walPath(), vfs.OS()) {
+	if !hasLog {
 		return fmt.Errorf("there is no WAL in %s; specify the member's --wal-dir. If the WAL is lost, run `%s`", dir.walPath(), salvageCommand(dir))
 	}
 	if layout.Forget.Exists(vfs.OS(), dir.member()) {
@@ -148,42 +118,46 @@ func checkDir(dir Dir) error {
 	return nil
 }
 
-// readLog reads the WAL from its newest snapshot on. Like a member, it passes over one after the database's index if that has no file,
-// as in a copy that lists the directory first.
-func (s *survivor) readLog(applied uint64) error {
-	o := wal.Options{FS: s.walFS(vfs.OS())}
-	s.from = wal.Mark{}
-	marks, err := wal.Marks(s.dir.walPath(), o)
-	if err != nil {
+// read reads the files as a member does that starts with --force-new-cluster. It also verifies the whole database, because a cluster
+// of one has no peer to repair it from.
+func (s *survivor) read(o Options) error {
+	inPlace := layout.DBPath(s.dir.Data)
+	if err := s.verify(inPlace, o); err != nil {
 		return err
 	}
-	for _, m := range marks {
-		if m.Index >= s.from.Index && (m.Index <= applied || exists(snap.FilePath(filepath.Dir(storefile.InDataDir(s.dir.Data)), m))) {
-			s.from = m
+	s.files = stopped.At(layout.SnapDir(s.dir.Data), s.dir.walPath())
+	s.files.LockWait = o.LockWait
+	readErr := s.files.Read(s.shortCopy)
+	if received := s.files.DB.Path; received != inPlace {
+		if err := s.verify(received, o); err != nil {
+			return err
 		}
 	}
-	if s.log, err = wal.Read(s.dir.walPath(), s.from, o); err != nil {
-		return err
+	switch {
+	case errors.Is(s.files.LogErr, fs.ErrPermission):
+		return storefile.Explain(s.dir.walPath(), s.files.LogErr, o.Logger)
+	case s.files.LogErr != nil:
+		return s.damaged(s.files.LogErr)
+	case readErr != nil:
+		return fmt.Errorf("read %s: %w", s.files.DB.Path, readErr)
+	case !s.files.HasLog:
+		return errWALChanged
 	}
-	var ids pb.Metadata
-	if err := ids.UnmarshalVT(s.log.Metadata); err != nil {
-		return fmt.Errorf("cannot decode the member ID in the WAL: %w", err)
+	if err := s.chooseLog(); err != nil {
+		return s.damaged(err)
 	}
-	s.id, s.cluster, s.end = ids.GetNodeID(), ids.GetClusterID(), endOf(s.from, s.log)
-	s.onDisk.from, s.onDisk.end, s.onDisk.commit = s.from, s.end, s.log.HardState.GetCommit()
+	if s.end.Term <= membership.BootstrapTerm && s.revision() == 0 {
+		return fmt.Errorf("the member in %s has no data: it is new, or it lost its data and has not caught up; "+
+			"use another survivor, or restore a backup", s.dir.Data)
+	}
+	if err := backend.Peek(s.files.DB.Path, o.LockWait, s.loadMembers); err != nil {
+		return fmt.Errorf("read %s: %w", s.files.DB.Path, err)
+	}
 	return nil
 }
 
-func endOf(from wal.Mark, log *wal.Contents) Position {
-	if n := len(log.Entries); n > 0 {
-		return Position{Term: log.Entries[n-1].GetTerm(), Index: log.Entries[n-1].GetIndex()}
-	}
-	return Position{Term: from.Term, Index: from.Index}
-}
-
-// readDatabase verifies and reads the database with which the member would start. A cluster of one has no peer to repair it from.
-func (s *survivor) readDatabase(path string, o Options) error {
-	s.dbPath = path
+// verify checks every page of a database.
+func (s *survivor) verify(path string, o Options) error {
 	o.Logger.Info("verifying " + path)
 	if info, err := os.Stat(path); err == nil && info.Size() == 0 {
 		return s.damaged(errors.New("the database is empty"))
@@ -194,36 +168,46 @@ func (s *survivor) readDatabase(path string, o Options) error {
 	} else if err != nil {
 		return storefile.Explain(path, err, o.Logger)
 	}
-	if err := backend.Peek(path, o.LockWait, s.readRows); err != nil {
-		return fmt.Errorf("read %s: %w", path, err)
-	}
-	// The member may have stopped between receiving a snapshot and moving it into place.
-	received := snap.ReceivedPath(filepath.Dir(path), s.from.Index)
-	if _, err := os.Stat(received); err == nil && s.applied.Index < s.from.Index && received != path {
-		return s.readDatabase(received, o)
-	}
 	return nil
 }
 
-func (s *survivor) readRows(v *backend.View, newest backend.Revision, _ []byte) (err error) {
-	if err := schema.CheckStorageVersion(v); err != nil {
+// shortCopy accepts a short log in a copy of a running member. The survivor will have no peer whom its lost entries could mislead.
+func (s *survivor) shortCopy() *stopped.Files {
+	if !s.files.IsCopy() {
+		return nil
+	}
+	return s.files.AsShort()
+}
+
+// chooseLog checks that the files belong together, and continues from the WAL or the database, whichever is newer.
+func (s *survivor) chooseLog() (err error) {
+	f := s.files
+	if s.id, s.cluster, err = f.Identity(); err != nil {
 		return err
 	}
-	if s.applied, err = v.Applied(); err != nil {
+	alone := len(f.VotersInLog()) == 1
+	if err := f.CheckParts(alone); err != nil {
 		return err
 	}
+	s.from, s.log = f.From, f.Log
+	if f.DatabaseCopiedLater(alone) {
+		state := &raftpb.HardState{Term: new(max(f.Log.HardState.GetTerm(), f.DB.Term)), Vote: new(s.id), Commit: new(f.DB.Index)}
+		s.from, s.log = f.DB.Mark(), &wal.Contents{Metadata: f.Log.Metadata, HardState: state}
+	}
+	s.end = endOf(s.from, s.log)
+	return nil
+}
+
+func endOf(from wal.Mark, log *wal.Contents) Position {
+	if n := len(log.Entries); n > 0 {
+		return Position{Term: log.Entries[n-1].GetTerm(), Index: log.Entries[n-1].GetIndex()}
+	}
+	return Position{Term: from.Term, Index: from.Index}
+}
+
+func (s *survivor) loadMembers(v *backend.View, _ backend.Revision, _ []byte) (err error) {
 	// Without the member's --max-learners, every learner counts. Removing one that the member has rejected has no effect.
-	if s.members, err = membership.Load(v, readOnly{}, membership.Options{MaxLearners: math.MaxInt, Version: version.API}); err != nil {
-		return err
-	}
-	compaction, err := schema.ReadCompaction(v)
-	if err != nil {
-		return err
-	}
-	s.sealed = v.Sealed()
-	s.revision = max(newest.Main, compaction.Scheduled, compaction.Finished) // a compaction may have deleted the newest row
-	alarms, err := schema.Alarms(v)
-	s.corrupt = slices.ContainsFunc(alarms, func(a *pb.AlarmMember) bool { return a.MemberID == s.id && a.Alarm == pb.AlarmType_CORRUPT })
+	s.members, err = membership.Load(v, readOnly{}, membership.Options{MaxLearners: math.MaxInt, Version: version.API})
 	return err
 }
 
@@ -233,19 +217,12 @@ type readOnly struct{}
 func (readOnly) Put(backend.Bucket, []byte, []byte) {}
 func (readOnly) Delete(backend.Bucket, []byte)      {}
 
-// checkParts rejects a database that the WAL cannot have produced, and a member that has nothing to recover.
-func (s *survivor) checkParts() error {
-	switch index := s.applied.Index; {
-	case index < s.from.Index || index > s.end.Index:
-		return s.damaged(fmt.Errorf("the database is at raft index %d, but the WAL in %s covers %d to %d",
-			index, s.dir.walPath(), s.from.Index, s.end.Index))
-	case s.applied.Term != 0 && s.members.Version() != "3.4.0" && s.applied.Term != s.termAt(index): // etcd before 3.5 does not store the term
-		return s.damaged(fmt.Errorf("the database and the WAL in %s do not belong together", s.dir.walPath()))
-	case s.end.Term <= bootstrapTerm && s.revision == 0:
-		return fmt.Errorf("the member in %s has no data: it is new, or it lost its data and has not caught up; "+
-			"use another survivor, or restore a backup", s.dir.Data)
-	}
-	return nil
+// revision returns the revision of the database. A compaction may have deleted its newest row.
+func (s *survivor) revision() int64 { return max(s.files.DB.Revision, s.files.DB.Compacted) }
+
+// corrupt reports whether the member has a CORRUPT alarm.
+func (s *survivor) corrupt() bool {
+	return slices.ContainsFunc(s.files.DB.Alarms, func(a *pb.AlarmMember) bool { return a.MemberID == s.id && a.Alarm == pb.AlarmType_CORRUPT })
 }
 
 // termAt returns the term of an entry from s.from to s.end.
@@ -257,7 +234,7 @@ func (s *survivor) termAt(index uint64) uint64 {
 }
 
 // committed returns the last index that the survivor knows to be committed.
-func (s *survivor) committed() uint64 { return max(s.log.HardState.GetCommit(), s.applied.Index) }
+func (s *survivor) committed() uint64 { return max(s.log.HardState.GetCommit(), s.files.DB.Index) }
 
 // self returns the survivor's own entry in the member list, which a plan always has.
 func (s *survivor) self() membership.Member {

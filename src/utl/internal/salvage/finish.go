@@ -157,7 +157,7 @@ func (j *job) keepOneMember(s *state, d *doubts) (*identity, error) {
 	}
 	id := &identity{
 		self: self, cluster: j.log.ids.GetClusterID(), version: d.Members.Version(),
-		index: max(d.applied, j.log.reached) + 1, term: max(s.term, j.log.term, foundingTerm) + 1,
+		index: max(d.applied, j.log.reached) + 1, term: max(s.term, j.log.term, membership.BootstrapTerm) + 1,
 	}
 	others := slices.DeleteFunc(members, func(m schema.Member) bool { return m.ID == self.ID })
 	if slices.ContainsFunc(others, func(m schema.Member) bool { return !m.IsLearner }) || !complete && len(j.log.voters) > 1 {

@@ -186,7 +186,7 @@ func (w *writer) bootstrap(s story) {
 	for _, id := range ids {
 		data, err := proto.Marshal(membership.AddChange(schema.Member{ID: id, PeerURLs: []string{fmt.Sprintf("http://m%x:2380", id)}}))
 		must(w.t, err)
-		w.append(&raftpb.Entry{Type: raftpb.EntryConfChange.Enum(), Term: new(uint64(foundingTerm)), Data: data})
+		w.append(&raftpb.Entry{Type: raftpb.EntryConfChange.Enum(), Term: new(uint64(membership.BootstrapTerm)), Data: data})
 	}
 	w.append(&raftpb.Entry{Term: new(uint64(2))})
 	if s.auth {

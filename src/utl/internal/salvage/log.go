@@ -10,12 +10,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
 	"quoin.dev/utl/internal/offline"
 )
-
-// foundingTerm is the term of the entries that bootstrap a cluster, and of the snapshot of a restore.
-const foundingTerm = 1
 
 // A log is the raft log that the intact records of a WAL amount to. It may have holes. Its entries stay on disk.
 type log struct {
@@ -55,7 +53,7 @@ func (j *job) readLog() (*log, error) {
 			l.commit, l.term = max(l.commit, r.HardState.GetCommit()), max(l.term, r.HardState.GetTerm())
 		case r.Mark != nil && r.Mark.Index > 0:
 			l.reached, l.voters = max(l.reached, r.Mark.Index), slices.Clone(r.Mark.ConfState.GetVoters())
-			l.startHidden = l.startHidden || r.Mark.Term == foundingTerm
+			l.startHidden = l.startHidden || r.Mark.Term == membership.BootstrapTerm
 		case r.Metadata != nil:
 			if err := l.identify(r); err != nil {
 				return err
@@ -71,7 +69,7 @@ func (j *job) readLog() (*log, error) {
 		}
 		addf(&j.report.Damage, "%s, byte %d: %s", g.Path, g.Offset, g.Reason)
 		// The gap may hide the snapshot record of a restore, which precedes the first election.
-		l.endLost, l.startHidden = true, l.startHidden || l.termAt(l.last()) <= foundingTerm
+		l.endLost, l.startHidden = true, l.startHidden || l.termAt(l.last()) <= membership.BootstrapTerm
 		return nil
 	})
 	if errors.Is(err, wal.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {

@@ -18,6 +18,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/membershippb"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
 	"quoin.dev/utl/internal/offline"
 )
@@ -177,7 +178,7 @@ func TestSnapshotWithoutPosition(t *testing.T) {
 	must(t, os.WriteFile(path, o.snapshots[7], 0o600))
 	b, err := backend.Open(backend.Options{Path: path, NoSync: true})
 	must(t, err)
-	b.CommitNewLog(backend.Applied{Index: 1, Term: foundingTerm})
+	b.CommitNewLog(backend.Applied{Index: 1, Term: membership.BootstrapTerm})
 	must(t, errors.Join(b.Flush(), b.Close()))
 	snapshot, err := os.ReadFile(path)
 	must(t, err)

@@ -11,6 +11,7 @@ import (
 
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
+	"quoin.dev/storage/state/membership"
 	"quoin.dev/utl/internal/storefile"
 )
 
@@ -129,7 +130,7 @@ func (j *job) readSnapshot(db *state) (*state, error) {
 		return nil, err
 	}
 	// A restored database has a new log and new members, but the same rows. So has a backup with increments.
-	if s.term == foundingTerm {
+	if s.term == membership.BootstrapTerm {
 		s.placed = false
 		return s, nil
 	}

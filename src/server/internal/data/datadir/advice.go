@@ -3,10 +3,7 @@ package datadir
 import (
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
-
-	"go.etcd.io/raft/v3/raftpb"
 
 	"quoin.dev/pkg/clusterurl"
 	"quoin.dev/pkg/human"
@@ -28,7 +25,7 @@ func (s *survey) afterDamage() string {
 
 // afterMismatch says how to get a member back whose files are intact but do not fit. incomplete means that one may have lost its end.
 func (s *survey) afterMismatch(incomplete bool) string {
-	dbUsable := s.db.Index > 0
+	dbUsable := s.DB.Index > 0
 	if !s.alone() {
 		if dbUsable {
 			return s.replaceSteps() + ", and `quoinutl snapshot restore --skip-hash-check` creates a new cluster from the database"
@@ -70,22 +67,22 @@ func (s *survey) salvageSteps() string {
 
 // logIsComplete reports whether the log holds the whole history, as far as the other files can tell.
 func (s *survey) logIsComplete() bool {
-	s.readOlderMarks()
-	if s.log == nil || len(s.marks) == 0 || s.marks[0].Index > 0 {
+	s.ReadOlderMarks()
+	if s.Log == nil || len(s.Marks) == 0 || s.Marks[0].Index > 0 {
 		return false
 	}
-	all, err := wal.Read(s.cfg.WALPath(), wal.Mark{}, s.walOptions())
+	all, err := wal.Read(s.cfg.WALPath(), wal.Mark{}, s.WALOptions())
 	committed := uint64(1)
 	if s.stored != nil {
 		committed = max(committed, s.stored.History.Commit)
 	}
-	return err == nil && uint64(len(all.Entries)) >= max(s.db.Index, committed)
+	return err == nil && uint64(len(all.Entries)) >= max(s.DB.Index, committed)
 }
 
 // restoreSteps says how to create a new data directory from the database.
 func (s *survey) restoreSteps() string {
 	c := s.cfg
-	db, _ := filepath.Rel(c.DataDir, s.db.path) // it is below that directory
+	db, _ := filepath.Rel(c.DataDir, s.DB.Path) // it is below that directory
 	command := fmt.Sprintf("quoinutl snapshot restore %s --skip-hash-check --data-dir %s",
 		human.ShellPath(c.DataDir, filepath.Join(".old", db)), human.ShellPath(c.DataDir, ""))
 	move := fmt.Sprintf("move %s to %s.old", c.DataDir, filepath.Clean(c.DataDir))
@@ -113,7 +110,7 @@ func (s *survey) directories() string {
 // alone reports whether the cluster has a single voting member, according to the first of the log, the other files and the flags
 // that lists any.
 func (s *survey) alone() bool {
-	if voters := s.votersInLog(); len(voters) > 0 {
+	if voters := s.VotersInLog(); len(voters) > 0 {
 		return len(voters) == 1
 	}
 	voters := 0
@@ -127,22 +124,4 @@ func (s *survey) alone() bool {
 	}
 	founders, _ := clusterurl.ParseFounders(s.cfg.Cluster.InitialCluster)
 	return len(founders) == 1
-}
-
-// votersInLog estimates the voting members at the end of the log. It also counts changes that were rejected.
-func (s *survey) votersInLog() []uint64 {
-	if s.log == nil {
-		return nil
-	}
-	voters := slices.Clone(s.from.ConfState.GetVoters())
-	for _, e := range s.log.Entries {
-		switch change := confChangeIn(e); {
-		case change == nil:
-		case change.GetType() == raftpb.ConfChangeRemoveNode:
-			voters = slices.DeleteFunc(voters, func(id uint64) bool { return id == change.GetNodeId() })
-		case change.GetType() == raftpb.ConfChangeAddNode && !slices.Contains(voters, change.GetNodeId()):
-			voters = append(voters, change.GetNodeId())
-		}
-	}
-	return voters
 }

@@ -33,7 +33,8 @@ type Status struct {
 // Check returns the error with which a start would reject the directory's files. It writes nothing and contacts nobody. fsys holds
 // the WAL too.
 func Check(fsys vfs.FS, cfg *config.Config) (Status, error) {
-	s := &survey{cfg: cfg, fsys: fsys, walFS: fsys, lockWait: time.Millisecond, allSegments: true}
+	s := newSurvey(cfg, fsys, fsys)
+	s.LockWait, s.AllSegments = time.Millisecond, true
 	err := s.run()
 	if err == nil {
 		err = s.diagnose(s.tryFiles())
@@ -41,15 +42,15 @@ func Check(fsys vfs.FS, cfg *config.Config) (Status, error) {
 	if errors.Is(err, backend.ErrLocked) {
 		return Status{HasLog: true, InUse: true}, nil
 	}
-	status := Status{HasLog: s.hasLog, SnapshotLost: s.snapshotLost, Copied: s.short, Repairable: s.inObsolete, ClusterVersion: s.db.version}
+	status := Status{HasLog: s.HasLog, SnapshotLost: s.SnapshotLost, Copied: s.Short, Repairable: s.InObsolete, ClusterVersion: s.DB.Version}
 	status.V2Auth = s.v2Loss.Auth
-	status.AuthAmongEtcd = s.db.authEnabled && s.takesOverAmongPeers()
+	status.AuthAmongEtcd = s.DB.AuthEnabled && s.takesOverAmongPeers()
 	if d, ok := errors.AsType[*Damage](err); ok && d.Remedy != Manual {
 		if err = aside.New(fsys, cfg.MemberDir(), cfg.Storage.MaxRepairs, zap.NewNop()).Admit(d.Found); err == nil {
 			return Status{HasLog: true, Repairable: d.Found}, nil
 		}
 	}
-	if err == nil && !s.hasLog {
+	if err == nil && !s.HasLog {
 		status.Nearby, err = dataNearby(cfg), checkEmptyStart(cfg)
 	}
 	return status, err
@@ -57,13 +58,13 @@ func Check(fsys vfs.FS, cfg *config.Config) (Status, error) {
 
 // tryFiles finds what a start notices only when it opens the files: missing write permission, and damaged pages.
 func (s *survey) tryFiles() error {
-	for _, path := range append([]string{s.db.path}, s.segments()...) { // run has reported any error in listing them
+	for _, path := range append([]string{s.DB.Path}, s.Segments()...) { // run has reported any error in listing them
 		if f, err := os.OpenFile(path, os.O_RDWR, 0); err == nil {
 			_ = f.Close()
 		} else if !os.IsNotExist(err) {
 			return err
 		}
 	}
-	_, err := store.ReadConsistentIndex(s.db.path)
+	_, err := store.ReadConsistentIndex(s.DB.Path)
 	return err
 }

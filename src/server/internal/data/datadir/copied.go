@@ -4,20 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
-	"slices"
-
-	"go.etcd.io/raft/v3/raftpb"
 
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/internal/data/lineage"
-	"quoin.dev/server/internal/data/store"
+	"quoin.dev/storage/stopped"
 	"quoin.dev/storage/wal"
 )
 
-// In a copy of a running member each file is from another moment, so wal.SyncedFile, the lineage and the database may be ahead of the log.
-// Such a log is short: intact up to its end, and exactly what the member had at an earlier time. Damage can leave a short log too.
+// A copy of a running member, or damage, can leave a short log; see stopped.Files.AsShort. The lineage may be ahead of it too.
 //
 // For a member without peers, a copy is a backup like any other. A member with peers may have acknowledged the missing entries, or voted.
 // It uses a short log only once its lineage durably says that it is lost, and so is a rolled-back member that knows it:
@@ -30,58 +25,33 @@ import (
 //  4. Members do not resume while one knows of a commit that no log has. After damage, that holds for the member's own commits. In a
 //     copy, later commits merely followed the backup, so the member forgets them.
 
-func (s *survey) syncedPath() string { return filepath.Join(s.cfg.WALPath(), wal.SyncedFile) }
-
-func (s *survey) lastIndex() uint64 { return s.from.Index + uint64(len(s.log.Entries)) }
-
-// acceptShort reads a log that seems too short again, if the member may use it.
-func (s *survey) acceptShort() {
-	if s.logErr == nil && s.db.Index <= s.lastIndex() {
-		return
-	}
-	s.stored, _ = lineage.Read(s.walFS, s.cfg.WALPath()) // without it the member is not known to be lost
-	lost, copied := s.stored != nil && s.stored.Directory.Lost, wal.IsCopy(s.cfg.WALPath(), s.walFS)
+// usableShort reads a log that seems too short again, and returns it if the member may use it.
+func (s *survey) usableShort() *stopped.Files {
+	s.stored, _ = lineage.Read(s.WALFS, s.cfg.WALPath()) // without it the member is not known to be lost
+	lost, copied := s.stored != nil && s.stored.Directory.Lost, s.IsCopy()
 	if !lost && !copied {
-		return
-	}
-	if short := s.asShort(); short != nil && (copied && short.startsWithoutPeers() || short.mayRollBack() && short.claim().Directory.Lost) {
-		*s = *short
-	}
-}
-
-// asShort returns the survey with the log read regardless of the synced position, or nil if it is damaged even so.
-func (s *survey) asShort() *survey {
-	short := *s
-	short.short = true
-	if short.logErr = short.readLog(); short.logErr != nil {
 		return nil
 	}
+	if short := s.asShort(); short != nil && (copied && short.startsWithoutPeers() || short.mayRollBack() && short.claim().Directory.Lost) {
+		return &short.Files
+	}
+	return nil
+}
+
+// asShort returns the survey of stopped.Files.AsShort, or nil.
+func (s *survey) asShort() *survey {
+	files := s.AsShort()
+	if files == nil {
+		return nil
+	}
+	short := *s
+	short.Files = *files
 	return &short
 }
 
 // mayRollBack reports whether the member can start as a lost one from a short log.
 func (s *survey) mayRollBack() bool {
-	return s.logIsElected() && !s.alone() && (s.db.damaged || s.db.Index <= s.lastIndex() || s.databaseCopiedLater())
-}
-
-// databaseCopiedLater reports whether the database continues a short log. Without peers to compare it with, it must have the same term and
-// the same members.
-func (s *survey) databaseCopiedLater() bool {
-	if !s.short || s.db.Index <= s.lastIndex() {
-		return false
-	}
-	members := s.db.configuration()
-	if len(members.GetVoters()) > 1 && !s.alone() {
-		return s.db.hasTerm() && s.db.Term >= s.lastTerm() && slices.Contains(idsOf(members), s.claim().MemberID)
-	}
-	return s.db.Term == s.log.HardState.GetTerm() && slices.Equal(slices.Sorted(slices.Values(idsOf(members))), s.membersInLog())
-}
-
-func (s *survey) lastTerm() uint64 {
-	if n := len(s.log.Entries); n > 0 {
-		return s.log.Entries[n-1].GetTerm()
-	}
-	return s.from.Term
+	return s.logIsElected() && !s.alone() && (s.dbDamaged || s.DB.Index <= s.LastIndex() || s.DatabaseCopiedLater(false))
 }
 
 // RollBack makes the next Open start from the short log, as a member that is lost. It needs Damage.Short.
@@ -93,24 +63,24 @@ func (d *Damage) RollBack() error {
 	if stored := d.short.stored; stored != nil && stored.Directory.ID == state.Directory.ID && stored.History.Commit > state.History.Commit {
 		state.History = stored.History
 	}
-	state.Witnessed = max(state.Witnessed, d.s.db.Index) // after a crash, the database may know later commits than the lineage
-	return saveLost(d.s.walFS, d.s.cfg.WALPath(), state, d.Copied)
+	state.Witnessed = max(state.Witnessed, d.s.DB.Index) // after a crash, the database may know later commits than the lineage
+	return saveLost(d.s.WALFS, d.s.cfg.WALPath(), state, d.Copied)
 }
 
 // checkLineage records that the member is lost if its lineage has seen more of the log than there is. position is that of the open WAL.
 // Damage would have shown in wal.SyncedFile, which is written first, so this is a copy.
 func (s *survey) checkLineage(position uint64) error {
-	stored, err := lineage.Read(s.walFS, s.cfg.WALPath())
+	stored, err := lineage.Read(s.WALFS, s.cfg.WALPath())
 	if err != nil {
 		return fmt.Errorf("member: read the identity of the data directory: %w", err)
 	}
 	if stored == nil || stored.Directory.Lost || len(stored.Peers) == 0 {
 		return nil
 	}
-	if runs := stored.Directory.Runs; runs[len(runs)-1].End <= position || s.log != nil && !s.logIsElected() || s.alone() {
+	if runs := stored.Directory.Runs; runs[len(runs)-1].End <= position || s.Log != nil && !s.logIsElected() || s.alone() {
 		return nil
 	}
-	return saveLost(s.walFS, s.cfg.WALPath(), *stored, true)
+	return saveLost(s.WALFS, s.cfg.WALPath(), *stored, true)
 }
 
 func saveLost(fsys vfs.FS, dir string, state lineage.State, copied bool) error {
@@ -128,15 +98,12 @@ func saveLost(fsys vfs.FS, dir string, state lineage.State, copied bool) error {
 	return nil
 }
 
-// configuration returns the members in raft's form. The stored ConfState may be that of the cluster before a restore.
-func (db *database) configuration() *raftpb.ConfState { return store.ConfStateOf(db.members) }
-
 // dropBound removes a synced position that a short log does not reach.
 func (s *survey) dropBound() error {
-	if !s.short {
+	if !s.Short {
 		return nil
 	}
-	if err := s.walFS.Remove(s.syncedPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := s.WALFS.Remove(s.SyncedPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("member: %w", err)
 	}
 	return nil
@@ -144,8 +111,7 @@ func (s *survey) dropBound() error {
 
 // skipToDatabase replaces the log with a snapshot at the position of the database, and returns its mark.
 func (d *Dir) skipToDatabase(contents *wal.Contents) (wal.Mark, error) {
-	db := &d.found.db
-	mark := wal.Mark{Index: db.Index, Term: db.Term, ConfState: db.configuration()}
+	mark := d.found.DB.Mark()
 	d.Snapshot = d.snapshotAt(mark)
 	if mark.Term > contents.HardState.GetTerm() {
 		contents.HardState.Term, contents.HardState.Vote = new(mark.Term), new(uint64(0))

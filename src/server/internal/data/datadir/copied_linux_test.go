@@ -13,6 +13,7 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/storage/layout"
+	"quoin.dev/storage/stopped"
 	"quoin.dev/storage/wal"
 )
 
@@ -49,7 +50,7 @@ func TestShortLogInCopy(t *testing.T) {
 			if tt.forced {
 				g.Expect(os.WriteFile(layout.Forced.Path(cfg.MemberDir()), nil, 0o600)).To(Succeed())
 			}
-			segment, modified := newestSegment(cfg.WALPath()), time.Now().Add(-time.Hour)
+			segment, modified := stopped.NewestSegment(cfg.WALPath()), time.Now().Add(-time.Hour)
 			g.Expect(os.Chtimes(segment, modified, modified)).To(Succeed())
 			if !wal.IsCopy(cfg.WALPath(), vfs.OS()) {
 				t.Skip("the file system has no creation times")

@@ -93,7 +93,7 @@ func (m *crashingMember) addMembers(d *Dir) error {
 
 // forget decides to give up the WAL.
 func (m *crashingMember) forget(fsys vfs.FS) error {
-	d := Damage{Found: damage.Errorf(damage.WAL, "a flipped bit"), s: &survey{cfg: m.cfg, fsys: fsys, walFS: m.WALFS}}
+	d := Damage{Found: damage.Errorf(damage.WAL, "a flipped bit"), s: newSurvey(m.cfg, fsys, m.WALFS)}
 	d.Claim.MemberID = m.identity.MemberID
 	return d.Forget(m.identity.ClusterID, m.identity.Members)
 }
@@ -217,7 +217,8 @@ func TestStartWithoutTheFlagAllowsForcingAgain(t *testing.T) {
 func TestInterruptedDiscardLeavesNoDatabaseWithoutWAL(t *testing.T) {
 	atEachFault(t, func(m *crashingMember) {
 		m.Interrupt(func() error {
-			d := Dir{Deps: Deps{Config: m.cfg, FS: m.FS, WALOptions: wal.Options{FS: m.WALFS}}, found: &survey{db: database{path: dbPath(m.cfg)}}}
+			d := Dir{Deps: Deps{Config: m.cfg, FS: m.FS, WALOptions: wal.Options{FS: m.WALFS}}, found: new(survey)}
+			d.found.DB.Path = dbPath(m.cfg)
 			return d.discard()
 		})
 		if !wal.Exists(m.cfg.WALPath(), m.WALFS) {

@@ -8,12 +8,13 @@ import (
 	"slices"
 	"strings"
 
-	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/damage"
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/internal/data/lineage"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/state/membership"
+	"quoin.dev/storage/stopped"
 	"quoin.dev/storage/wal"
 )
 
@@ -71,16 +72,15 @@ func (s *survey) diagnose(err error) error {
 	if isDenied(err) {
 		return explainDenied(err)
 	}
-	s.stored, _ = lineage.Read(s.walFS, s.cfg.WALPath()) // without it the other files must do
+	s.stored, _ = lineage.Read(s.WALFS, s.cfg.WALPath()) // without it the other files must do
 	inDB := s.damageInDatabase(err)
 	if inDB != nil {
-		s.db = database{path: s.db.path, Applied: backend.Applied{Index: s.db.Index}, served: s.db.served, damaged: true}
-		if s.dropped && s.log != nil {
-			s.logErr = s.readFrom(s.from)
-		}
+		s.DB = stopped.Database{Path: s.DB.Path, Applied: backend.Applied{Index: s.DB.Index}, Served: s.DB.Served}
+		s.dbDamaged = true
+		s.RestoreRequests()
 	}
-	inLog := cmp.Or(s.damageInLog(err), s.damageInLog(s.logErr))
-	if inDB != nil && !s.hasLog && s.logWasHere() {
+	inLog := cmp.Or(s.DamageInLog(err), s.DamageInLog(s.LogErr))
+	if inDB != nil && !s.HasLog && s.logWasHere() {
 		inLog = &damage.Error{Kind: damage.WAL, Path: s.cfg.WALPath(), Err: fmt.Errorf("it has no segments, and %s", inDB.Finding())}
 	}
 	misfit, isMisfit := errors.AsType[mismatch](err)
@@ -94,13 +94,13 @@ func (s *survey) diagnose(err error) error {
 	case misfit.lacks == "" || s.mayBeMistake():
 		return fmt.Errorf("%w. %s", err, s.afterMismatch(misfit.lacks != ""))
 	}
-	path := map[damage.Kind]string{damage.Database: s.db.path, damage.WAL: cmp.Or(newestSegment(s.cfg.WALPath()), s.cfg.WALPath())}
+	path := map[damage.Kind]string{damage.Database: s.DB.Path, damage.WAL: cmp.Or(stopped.NewestSegment(s.cfg.WALPath()), s.cfg.WALPath())}
 	return s.newDamage(&damage.Error{Kind: misfit.lacks, Path: path[misfit.lacks], Err: bare(err)}, err)
 }
 
 // Condemn returns a *Damage for files that pass every check, but that other evidence shows to be wrong. They must be closed.
 func (d *Dir) Condemn(found *damage.Error) error {
-	s := &survey{cfg: d.Config, fsys: d.FS, walFS: d.WALOptions.FS}
+	s := newSurvey(d.Config, d.FS, d.WALOptions.FS)
 	inLog := *found
 	inLog.Kind = damage.WAL // which may hold the wrong entry too
 	err := s.diagnose(cmp.Or[error](s.inspect(), &inLog))
@@ -123,46 +123,35 @@ func bare(err error) error {
 // damageInDatabase returns the damage that explains err, or nil. The survey reads pages without verifying them, so any of its errors
 // may be due to damage.
 func (s *survey) damageInDatabase(err error) *damage.Error {
-	if info, err := os.Stat(s.db.path); err != nil || !info.Mode().IsRegular() || info.Size() == 0 {
+	if info, err := os.Stat(s.DB.Path); err != nil || !info.Mode().IsRegular() || info.Size() == 0 {
 		return nil
 	}
-	if found := damage.As(damage.In(s.db.path, err)); found != nil && found.Kind == damage.Database {
+	if found := damage.As(damage.In(s.DB.Path, err)); found != nil && found.Kind == damage.Database {
 		return found
 	}
-	return damage.As(backend.Verify(s.db.path))
-}
-
-// damageInLog returns the damage of the WAL that err reports, or nil.
-func (s *survey) damageInLog(err error) *damage.Error {
-	if found := damage.As(damage.In(s.cfg.WALPath(), err)); found != nil && found.Kind == damage.WAL {
-		return found
-	}
-	if errors.Is(err, wal.ErrMissingSegment) || errors.Is(err, wal.ErrMarkNotFound) {
-		return &damage.Error{Kind: damage.WAL, Path: s.cfg.WALPath(), Err: bare(err)}
-	}
-	return nil
+	return damage.As(backend.Verify(s.DB.Path))
 }
 
 // mayBeMistake reports whether wrong flags, an unmounted volume or an incomplete restore could explain what is wrong with a file.
 // A repair would hide that, and might undo what the operator meant to do.
 func (s *survey) mayBeMistake() bool {
-	logElsewhere := !s.hasLog && !s.logWasHere()
-	justRestored := s.log != nil && !s.logIsElected() && isRestoreMark(s.from)
+	logElsewhere := !s.HasLog && !s.logWasHere()
+	justRestored := s.Log != nil && !s.logIsElected() && stopped.IsRestoreMark(s.From)
 	if s.walDirChanged() || logElsewhere || justRestored {
 		return true
 	}
 	if _, err := os.Stat(s.cfg.SnapDir()); err != nil && s.cfg.WALDir != "" {
 		return true // the WAL is on its own disk, and nothing shows that --data-dir is right
 	}
-	if s.db.damaged || s.db.Index == 0 {
+	if s.dbDamaged || s.DB.Index == 0 {
 		return false
 	}
-	backup, err := isBackup(s.db.path)
-	if err != nil || backup || s.db.restored() {
+	backup, err := stopped.IsBackup(s.DB.Path)
+	if err != nil || backup || s.DB.Restored() {
 		return true
 	}
 	ids := s.idsBesideDatabase()
-	return len(ids) > 0 && !slices.ContainsFunc(s.db.ids(), func(id uint64) bool { return slices.Contains(ids, id) })
+	return len(ids) > 0 && !slices.ContainsFunc(s.DB.IDs(), func(id uint64) bool { return slices.Contains(ids, id) })
 }
 
 // idsBesideDatabase returns the member IDs that the WAL directory knows.
@@ -173,12 +162,12 @@ func (s *survey) idsBesideDatabase() (ids []uint64) {
 			ids = append(ids, id)
 		}
 	}
-	return slices.Concat(ids, s.votersInLog())
+	return slices.Concat(ids, s.VotersInLog())
 }
 
 // logIsElected reports whether the log, which must have been read, has an entry or a snapshot of a leader.
 func (s *survey) logIsElected() bool {
-	return s.lastTerm() > foundingTerm
+	return s.LastTerm() > membership.BootstrapTerm
 }
 
 func (s *survey) newDamage(found *damage.Error, cause error) *Damage {
@@ -190,14 +179,14 @@ func (s *survey) newDamage(found *damage.Error, cause error) *Damage {
 	}
 	switch {
 	case d.Remedy == Fetch:
-		d.Reached.Index, d.Reached.Term = s.from.Index, s.from.Term
-	case !s.db.damaged:
-		d.Reached.Index, d.Reached.Term = s.db.Index, s.db.Term
+		d.Reached.Index, d.Reached.Term = s.From.Index, s.From.Term
+	case !s.dbDamaged:
+		d.Reached.Index, d.Reached.Term = s.DB.Index, s.DB.Term
 	}
 	d.Voters = s.voterURLs(d.Claim.MemberID)
-	if d.Remedy == Rejoin && s.hasLog && !s.short {
+	if d.Remedy == Rejoin && s.HasLog && !s.Short {
 		if short := s.asShort(); short != nil && short.mayRollBack() {
-			d.short, d.Short, d.Copied = short, true, wal.IsCopy(s.cfg.WALPath(), s.walFS)
+			d.short, d.Short, d.Copied = short, true, s.IsCopy()
 			d.Peers, d.Hints = short.peerURLs(d.Claim.MemberID)
 			d.Voters = short.voterURLs(d.Claim.MemberID)
 		}
@@ -210,10 +199,10 @@ func (s *survey) newDamage(found *damage.Error, cause error) *Damage {
 // reach the old database: the peers notice what it lacks. But if damage has cost it commits, that database may be their last copy.
 func (d *Damage) MayRebuild() bool {
 	s := d.s
-	if s.readOlderMarks(); len(s.marks) == 0 || s.marks[0].Index > 0 {
+	if s.ReadOlderMarks(); len(s.Marks) == 0 || s.Marks[0].Index > 0 {
 		return false
 	}
-	all, err := wal.Read(s.cfg.WALPath(), wal.Mark{}, s.walOptions())
+	all, err := wal.Read(s.cfg.WALPath(), wal.Mark{}, s.WALOptions())
 	return err == nil && (s.stored == nil || uint64(len(all.Entries)) >= s.stored.Witnessed)
 }
 
@@ -221,18 +210,18 @@ func (s *survey) remedy(kind damage.Kind) Remedy {
 	switch {
 	case s.mayBeMistake():
 		return Manual
-	case kind == damage.WAL || s.log == nil:
+	case kind == damage.WAL || s.Log == nil:
 		if kind != damage.WAL || s.alone() || s.forcePending() || !s.cfg.Cluster.AutoRejoin {
 			return Manual
 		}
 		return Rejoin
 	case !s.logIsElected():
 		// The member has never had data, unless another file says so. Its peers will tell if the WAL is wrong about that.
-		if s.alone() || s.db.served || s.stored != nil && s.stored.History.Elected() {
+		if s.alone() || s.DB.Served || s.stored != nil && s.stored.History.Elected() {
 			return Manual
 		}
 		return Rebuild
-	case s.mayContinueAlone() && (s.db.damaged || s.db.Index == 0) && s.logIsComplete(): // an intact older database may be there on purpose
+	case s.mayContinueAlone() && (s.dbDamaged || s.DB.Index == 0) && s.logIsComplete(): // an intact older database may be there on purpose
 		return Rebuild
 	case !s.alone() && !s.forcePending():
 		return Fetch
@@ -246,22 +235,25 @@ func (s *survey) claim() lineage.State {
 	if s.stored != nil {
 		claim = s.stored.Clone()
 	}
-	var ids pb.Metadata
-	if s.log == nil || ids.UnmarshalVT(s.log.Metadata) != nil {
+	if s.Log == nil {
 		return claim
 	}
-	if claim.MemberID != ids.GetNodeID() || claim.ClusterID != ids.GetClusterID() {
-		claim = lineage.State{Directory: lineage.NewDirectory(0), MemberID: ids.GetNodeID(), ClusterID: ids.GetClusterID()}
+	member, cluster, err := s.Identity()
+	if err != nil {
+		return claim
 	}
-	if s.dropped {
+	if claim.MemberID != member || claim.ClusterID != cluster {
+		claim = lineage.State{Directory: lineage.NewDirectory(0), MemberID: member, ClusterID: cluster}
+	}
+	if s.Dropped {
 		return claim // a history needs the data of the entries
 	}
-	if h := &claim.History; s.from.Index > 0 {
-		h.Restore(s.from.Term, s.from.Index)
+	if h := &claim.History; s.From.Index > 0 {
+		h.Restore(s.From.Term, s.From.Index)
 	} else {
 		h.Spans = nil
 	}
-	claim.History.Append(s.log.Entries)
-	claim.History.Commit = min(claim.History.Last(), max(s.from.Index, s.log.HardState.GetCommit()))
+	claim.History.Append(s.Log.Entries)
+	claim.History.Commit = min(claim.History.Last(), max(s.From.Index, s.Log.HardState.GetCommit()))
 	return claim
 }

@@ -94,12 +94,12 @@ func Open(deps Deps) (*Dir, error) {
 	if err := d.completeForget(); err != nil {
 		return nil, explainDenied(err)
 	}
-	found := &survey{cfg: deps.Config, fsys: deps.FS, walFS: deps.WALOptions.FS}
+	found := newSurvey(deps.Config, deps.FS, deps.WALOptions.FS)
 	if err := found.run(); err != nil {
 		return nil, err
 	}
-	d.Existed, d.found, d.rejoin = found.hasLog, found, readRejoin(d.FS, d.Config)
-	found.dropRequests()
+	d.Existed, d.found, d.rejoin = found.HasLog, found, readRejoin(d.FS, d.Config)
+	found.DropRequests()
 	defer func() { d.found = nil }()
 	d.V2, d.V2Keys = found.v2, found.v2Loss.Keys
 	if found.v2Loss.Auth {
@@ -130,7 +130,7 @@ func Open(deps Deps) (*Dir, error) {
 //     would look like its own.
 //   - The log starts at an old cluster version that has ended. The member may have exited before it saved the snapshot that this forced.
 func (d *Dir) NeedsSnapshot() bool {
-	return d.Snapshot.GetMetadata().GetTerm() == foundingTerm ||
+	return d.Snapshot.GetMetadata().GetTerm() == membership.BootstrapTerm ||
 		legacy.MaySkipChecks(d.logVersion) && d.logVersion != d.Store.Cluster().Version()
 }
 

@@ -19,8 +19,8 @@ import (
 
 // isBlank reports whether the log and the database hold nothing but the entries that add the founders.
 func (s *survey) isBlank() bool {
-	return s.hasLog && s.from.Index == 0 && !s.db.served && s.db.Term <= foundingTerm &&
-		!slices.ContainsFunc(s.log.Entries, func(e *raftpb.Entry) bool { return e.GetTerm() > foundingTerm })
+	return s.HasLog && s.From.Index == 0 && !s.DB.Served && s.DB.Term <= membership.BootstrapTerm &&
+		!slices.ContainsFunc(s.Log.Entries, func(e *raftpb.Entry) bool { return e.GetTerm() > membership.BootstrapTerm })
 }
 
 // discardIfReplaced deletes a blank log and database if the cluster has since added this member under another ID. An empty founder
@@ -30,7 +30,7 @@ func (d *Dir) discardIfReplaced() error {
 	discovers := len(d.Config.Discovery.Endpoints) > 0 // the registry may be gone, and a restart does not need it
 	// In state auto, asking would report the member as empty. It starts, learns of its removal, and sets the directory aside.
 	auto := d.Config.Cluster.InitialClusterState == config.ClusterStateAuto
-	if !d.found.isBlank() || discovers || auto || own.UnmarshalVT(d.found.log.Metadata) != nil {
+	if !d.found.isBlank() || discovers || auto || own.UnmarshalVT(d.found.Log.Metadata) != nil {
 		return nil
 	}
 	identity, _, err := d.findIdentity(own.GetNodeID())
@@ -48,7 +48,7 @@ func (d *Dir) discardIfReplaced() error {
 
 // discard deletes the database and then the log, so that a crash leaves a directory that is still blank.
 func (d *Dir) discard() error {
-	if err := d.FS.Remove(d.found.db.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := d.FS.Remove(d.found.DB.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if err := d.FS.SyncDir(d.Config.SnapDir()); err != nil && !errors.Is(err, fs.ErrNotExist) {

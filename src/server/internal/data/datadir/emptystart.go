@@ -11,6 +11,7 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/storage/layout"
+	"quoin.dev/storage/stopped"
 )
 
 // etcdDirsVariable lists, like PATH, the directories at which deployments of etcd mount its data. The default image sets it, because
@@ -88,7 +89,7 @@ func hasMemberData(dir string) bool {
 		return false
 	}
 	info, err := os.Stat(layout.DBPath(dir))
-	return err == nil && info.Size() > 0 || errors.Is(err, fs.ErrPermission) || !lastWritten(layout.WALDir(dir)).IsZero()
+	return err == nil && info.Size() > 0 || errors.Is(err, fs.ErrPermission) || !stopped.LastWritten(layout.WALDir(dir)).IsZero()
 }
 
 func isUnreadable(dir string) bool {

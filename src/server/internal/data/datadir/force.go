@@ -22,19 +22,19 @@ import (
 
 // forcePending reports whether the flag is set, and no start is known to have used it.
 func (s *survey) forcePending() bool {
-	return s.cfg.Storage.ForceNewCluster && !layout.Forced.Exists(s.fsys, s.cfg.MemberDir())
+	return s.cfg.Storage.ForceNewCluster && !layout.Forced.Exists(s.FS, s.cfg.MemberDir())
 }
 
 // mayContinueAlone reports whether the member is the only voter, or the flag may make it so. It then cannot count on a peer.
 func (s *survey) mayContinueAlone() bool {
-	return s.alone() || s.forcePending() || s.cfg.Storage.ForceNewCluster && len(s.votersInLog()) == 2
+	return s.alone() || s.forcePending() || s.cfg.Storage.ForceNewCluster && len(s.VotersInLog()) == 2
 }
 
 // lostMarkers reports whether the directory may have replaced one that had layout.Forced: only a WAL on its own disk has survived.
 // A restore does not count, because runbooks set the flag after one.
 func (s *survey) lostMarkers() bool {
-	started := layout.LastWALDir.Exists(s.fsys, s.cfg.MemberDir()) // every start leaves it
-	return !started && s.cfg.WALDir != "" && !s.db.exists && s.usedByQuoin()
+	started := layout.LastWALDir.Exists(s.FS, s.cfg.MemberDir()) // every start leaves it
+	return !started && s.cfg.WALDir != "" && !s.DB.Exists && s.usedByQuoin()
 }
 
 // spendForce records that the flag, if it is set, has had its start. A start that may have lost layout.Forced calls it before it
@@ -132,7 +132,7 @@ func (d *Dir) reasonNotToForceAgain(s forcenew.Survivor, stored *lineage.State) 
 		return "this member is not one of exactly two voting members"
 	case d.Restarted:
 		return "the member has restarted itself"
-	case d.found.short || stored != nil && (stored.Blank() || stored.Rejoining || stored.Resuming() || stored.Conflict != ""):
+	case d.found.Short || stored != nil && (stored.Blank() || stored.Rejoining || stored.Resuming() || stored.Conflict != ""):
 		return "this member may lack acknowledged writes"
 	case !d.PeerIsDown(partner):
 		return "the other voting member responds"

@@ -64,7 +64,7 @@ func (d *Damage) Forget(clusterID uint64, members []membership.Member) error {
 	return rejoinRecord{
 		MemberID: d.Claim.MemberID, ClusterID: clusterID, Incarnation: d.Claim.Directory.Incarnation, Members: members,
 		WALDir: walDirSetting(d.s.cfg), Finding: d.Found.Finding(),
-	}.write(d.s.fsys, d.s.cfg)
+	}.write(d.s.FS, d.s.cfg)
 }
 
 // Abandon is like Forget, for an intact directory that holds nothing of value. Raft must have stopped.

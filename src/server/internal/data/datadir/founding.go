@@ -9,9 +9,6 @@ import (
 	"quoin.dev/storage/wal"
 )
 
-// foundingTerm is the term of the first entries of a new cluster. Elections start at the next term.
-const foundingTerm = 1
-
 // completeFounding repairs a log whose first write was torn. That write holds the entries that add the founders, followed by the hard
 // state. Without the hard state raft treats them as uncommitted and has no voters, so a cluster that lost power at that moment would
 // never elect a leader. Raft recommends a stored configuration instead of such entries, but our log must start like etcd's.
@@ -36,7 +33,7 @@ func (d *Dir) completeFounding(from wal.Mark, contents *wal.Contents) {
 // foundersIn lists the members that the first entries of a log add.
 func foundersIn(entries []*raftpb.Entry) (ids []uint64) {
 	for _, e := range entries {
-		if e.GetTerm() != foundingTerm || e.GetType() != raftpb.EntryConfChange {
+		if e.GetTerm() != membership.BootstrapTerm || e.GetType() != raftpb.EntryConfChange {
 			break
 		}
 		change := store.ConfChangeOf(e)

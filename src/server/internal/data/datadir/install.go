@@ -54,9 +54,9 @@ func (d *Damage) Stamp() Stamp {
 			stamp = append(stamp, info)
 		}
 	}
-	note(d.s.fsys.Stat(dbPath(d.s.cfg)))
-	for _, path := range d.s.segments() {
-		note(d.s.walFS.Stat(path))
+	note(d.s.FS.Stat(dbPath(d.s.cfg)))
+	for _, path := range d.s.Segments() {
+		note(d.s.WALFS.Stat(path))
 	}
 	return stamp
 }
@@ -64,26 +64,26 @@ func (d *Damage) Stamp() Stamp {
 // Rewind lowers Reached to the previous snapshot from which the WAL can be replayed, if there is one, for a peer that is behind.
 func (d *Damage) Rewind() {
 	s := d.s
-	s.readOlderMarks()
-	for i, m := range slices.Backward(s.marks) {
-		if m.Index >= s.from.Index {
+	s.ReadOlderMarks()
+	for i, m := range slices.Backward(s.Marks) {
+		if m.Index >= s.From.Index {
 			continue
 		}
-		if ok, _ := s.hasSnapshotFile(m); !ok {
+		if ok, _ := s.HasSnapshotFile(m); !ok {
 			continue
 		}
-		if _, err := wal.Read(s.cfg.WALPath(), m, s.walOptions()); err != nil {
-			s.marks = s.marks[i+1:] // the earlier ones are no better
+		if _, err := wal.Read(s.cfg.WALPath(), m, s.WALOptions()); err != nil {
+			s.Marks = s.Marks[i+1:] // the earlier ones are no better
 			return
 		}
-		s.from, s.log, d.Reached.Index, d.Reached.Term = m, nil, m.Index, m.Term
+		s.From, s.Log, d.Reached.Index, d.Reached.Term = m, nil, m.Index, m.Term
 		return
 	}
 }
 
 // snapshotsAfter lists the .snap files from which Open would start although the database is only at index.
 func (s *survey) snapshotsAfter(index uint64) (paths []string) {
-	for _, m := range s.marks {
+	for _, m := range s.Marks {
 		if m.Index > index {
 			paths = append(paths, snap.FilePath(s.cfg.SnapDir(), m))
 		}
@@ -104,8 +104,8 @@ func databaseFiles(fsys vfs.FS, cfg *config.Config, snapshots bool) (paths []str
 
 // checkUnlocked returns an error if a live process uses the WAL. The lock of a missing or damaged database does not tell.
 func (s *survey) checkUnlocked() error {
-	for _, path := range slices.Backward(s.segments()) { // the newest is always locked, and the oldest may be about to be purged
-		f, err := vfs.Lock(s.walFS, path)
+	for _, path := range slices.Backward(s.Segments()) { // the newest is always locked, and the oldest may be about to be purged
+		f, err := vfs.Lock(s.WALFS, path)
 		if errors.Is(err, vfs.ErrLocked) {
 			return fmt.Errorf("member: stop the other process that uses this data directory: %w", err)
 		}
@@ -122,12 +122,12 @@ func (d *Damage) DropDatabase(set aside.Set) error {
 	if err := d.s.checkUnlocked(); err != nil {
 		return err
 	}
-	return set.Move(d.s.fsys, databaseFiles(d.s.fsys, d.s.cfg, true)...)
+	return set.Move(d.s.FS, databaseFiles(d.s.FS, d.s.cfg, true)...)
 }
 
 // Install replaces the database. A crash leaves the old one, none, or the new one, and in each case a WAL that is valid.
 func (d *Damage) Install(f Fetched, set aside.Set, o wal.Options) (err error) {
-	fsys, cfg, from, meta := d.s.fsys, d.s.cfg, d.s.from, f.Snapshot.GetMetadata()
+	fsys, cfg, from, meta := d.s.FS, d.s.cfg, d.s.From, f.Snapshot.GetMetadata()
 	log, contents, err := d.s.openLog(o)
 	if err != nil {
 		return err

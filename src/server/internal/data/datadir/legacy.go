@@ -11,15 +11,14 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/storage/snap"
 	"quoin.dev/storage/state/legacy"
 	"quoin.dev/storage/state/membership"
 	"quoin.dev/storage/wal"
 )
 
-// checkLegacy rejects a directory of etcd 3.5 or older that this member must not take over. unsealed describes its database.
-func (s *survey) checkLegacy(unsealed bool) (err error) {
-	if s.db.storageVersion != "" {
+// checkLegacy rejects a directory of etcd 3.5 or older that this member must not take over.
+func (s *survey) checkLegacy() (err error) {
+	if s.DB.StorageVersion != "" {
 		return nil
 	}
 	// A member without peers harms nobody, and neither does a restored one, whose cluster is new.
@@ -29,25 +28,19 @@ func (s *survey) checkLegacy(unsealed bool) (err error) {
 			"or save a snapshot and restore it on all members with `quoinutl snapshot restore`", s.cfg.DataDir)
 	}
 	// If quoin ran here last, any keys arrived after it took over, and the etcd members have them. A rollback leaves quoin's files in place.
-	s.v2.Drop = s.v2.Drop || s.usedByQuoin() && !unsealed
-	s.v2.Checked = s.lastIndex()
-	s.v2Loss, err = s.v2.Check(s.snapshotFile().GetData(), s.log.Entries)
+	s.v2.Drop = s.v2.Drop || s.usedByQuoin() && !s.OwnUnsealed
+	s.v2.Checked = s.LastIndex()
+	s.v2Loss, err = s.v2.Check(s.SnapshotFile().GetData(), s.Log.Entries)
 	if err != nil {
 		return fmt.Errorf("member: %w", err)
 	}
 	return nil
 }
 
-// snapshotFile returns the snapshot that the log starts at, or nil.
-func (s *survey) snapshotFile() *raftpb.Snapshot {
-	snapshot, _ := snap.ReadFile(s.fsys, snap.FilePath(s.cfg.SnapDir(), s.from))
-	return snapshot
-}
-
 // checkLegacyPeers rejects a takeover from an old release while a peer is running that is too old.
 func (d *Dir) checkLegacyPeers() error {
 	s := d.found
-	exposed := legacy.Is(s.db.version) || s.db.authEnabled && legacy.MaySkipChecks(s.db.version)
+	exposed := legacy.Is(s.DB.Version) || s.DB.AuthEnabled && legacy.MaySkipChecks(s.DB.Version)
 	if !exposed || !s.takesOverAmongPeers() {
 		return nil
 	}
@@ -66,25 +59,25 @@ func (d *Dir) checkLegacyPeers() error {
 
 // takesOverAmongPeers reports whether etcd has run on the directory last, as one of several members.
 func (s *survey) takesOverAmongPeers() bool {
-	return s.log != nil && (s.db.unsealed || !s.usedByQuoin()) && s.logIsElected() && !s.startsWithoutPeers()
+	return s.Log != nil && (s.DB.Unsealed || !s.usedByQuoin()) && s.logIsElected() && !s.startsWithoutPeers()
 }
 
 func (s *survey) checkPeer(url, release string) error {
-	if err := legacy.CheckPermissions(release); err != nil && s.db.authEnabled {
+	if err := legacy.CheckPermissions(release); err != nil && s.DB.AuthEnabled {
 		return fmt.Errorf("the peer %s: %w", url, err)
 	}
-	return legacy.CheckPeer(url, release, s.db.version)
+	return legacy.CheckPeer(url, release, s.DB.Version)
 }
 
 // usedByNewer reports whether the files hold something that etcd 3.4 does not write. The cluster version alone does not tell: a new
 // cluster has 3.0, and a restored one that of its snapshot, until all members are up.
 func (s *survey) usedByNewer() bool {
-	return s.db.Term != 0 || slices.ContainsFunc(s.marks, func(m wal.Mark) bool { return m.ConfState != nil }) || s.usedByQuoin()
+	return s.DB.Term != 0 || slices.ContainsFunc(s.Marks, func(m wal.Mark) bool { return m.ConfState != nil }) || s.usedByQuoin()
 }
 
 func (s *survey) usedByQuoin() bool {
 	return slices.ContainsFunc(wal.LineageFiles[:], func(name string) bool {
-		_, err := s.walFS.Stat(filepath.Join(s.cfg.WALPath(), name))
+		_, err := s.WALFS.Stat(filepath.Join(s.cfg.WALPath(), name))
 		return err == nil
 	})
 }
@@ -92,8 +85,8 @@ func (s *survey) usedByQuoin() bool {
 // versionIsOld reports whether the newest cluster version is below 3.4. It may be only in the log. If there is none yet, the format
 // of the requests decides.
 func (s *survey) versionIsOld() bool {
-	version, hasV2 := s.db.version, false
-	for _, e := range s.log.Entries {
+	version, hasV2 := s.DB.Version, false
+	for _, e := range s.Log.Entries {
 		if e.GetType() != raftpb.EntryNormal {
 			continue
 		}

@@ -13,6 +13,7 @@ import (
 	"quoin.dev/pkg/sleep"
 	"quoin.dev/server/config"
 	"quoin.dev/storage/backend"
+	"quoin.dev/storage/stopped"
 )
 
 // releasePoll is how soon a member notices that its predecessor has exited.
@@ -53,10 +54,10 @@ func (l *Lock) TakeUnused() error {
 		return err
 	}
 	// The WAL comes first: a running member unlocks its database for a moment when it installs a snapshot.
-	if err := (&survey{cfg: l.Config, walFS: l.WALFS}).checkUnlocked(); err != nil {
+	if err := newSurvey(l.Config, nil, l.WALFS).checkUnlocked(); err != nil {
 		return err
 	}
-	if _, err := readDatabase(dbPath(l.Config), time.Millisecond); IsLocked(err) {
+	if _, err := stopped.ReadDatabase(dbPath(l.Config), time.Millisecond); IsLocked(err) {
 		return err
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/storage/layout"
+	"quoin.dev/storage/stopped"
 )
 
 // maxNearbyEntries bounds the search in each directory.
@@ -28,7 +29,7 @@ func dataNearby(cfg *config.Config) (found []string) {
 		if info, err := os.Stat(db); err == nil && info.Size() > 0 && db != dbPath(cfg) {
 			found = append(found, db)
 		}
-		if !lastWritten(log).IsZero() {
+		if !stopped.LastWritten(log).IsZero() {
 			found = append(found, log)
 		}
 	}

@@ -13,19 +13,20 @@ import (
 	"quoin.dev/server/config"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/state/membership"
+	"quoin.dev/storage/stopped"
 )
 
 // listedMembers returns the newest member list outside of the WAL that is intact.
 func (s *survey) listedMembers() []membership.Member {
-	if len(s.db.members) > 0 && s.db.Index >= s.from.Index {
-		return s.db.members
+	if len(s.DB.Members) > 0 && s.DB.Index >= s.From.Index {
+		return s.DB.Members
 	}
-	entries, _ := s.fsys.ReadDir(s.cfg.SnapDir())
+	entries, _ := s.FS.ReadDir(s.cfg.SnapDir())
 	for _, e := range slices.Backward(entries) {
 		if filepath.Ext(e.Name()) != ".snap" {
 			continue
 		}
-		snapshot, err := snap.ReadFile(s.fsys, filepath.Join(s.cfg.SnapDir(), e.Name()))
+		snapshot, err := snap.ReadFile(s.FS, filepath.Join(s.cfg.SnapDir(), e.Name()))
 		if err != nil {
 			continue
 		}
@@ -33,10 +34,10 @@ func (s *survey) listedMembers() []membership.Member {
 			return image.Members
 		}
 	}
-	if record := readRejoin(s.fsys, s.cfg); record != nil {
+	if record := readRejoin(s.FS, s.cfg); record != nil {
 		return record.Members
 	}
-	return s.db.members
+	return s.DB.Members
 }
 
 // memberURLs returns where the files expect each member.
@@ -45,12 +46,12 @@ func (s *survey) memberURLs() map[uint64][]string {
 	for _, m := range s.listedMembers() {
 		urls[m.ID] = m.PeerURLs
 	}
-	if s.log != nil {
-		for _, e := range s.log.Entries {
+	if s.Log != nil {
+		for _, e := range s.Log.Entries {
 			var m membership.Member
-			switch change := confChangeIn(e); {
+			switch change := stopped.ConfChangeIn(e); {
 			case change == nil:
-			case change.GetType() == raftpb.ConfChangeRemoveNode && e.GetIndex() <= s.log.HardState.GetCommit():
+			case change.GetType() == raftpb.ConfChangeRemoveNode && e.GetIndex() <= s.Log.HardState.GetCommit():
 				delete(urls, change.GetNodeId())
 			case json.Unmarshal(change.GetContext(), &m) == nil:
 				urls[m.ID] = slices.Concat(urls[m.ID], m.PeerURLs) // the change may have been rejected
@@ -63,7 +64,7 @@ func (s *survey) memberURLs() map[uint64][]string {
 // voterURLs returns the URLs of each other voter at the end of the log.
 func (s *survey) voterURLs(self uint64) (voters [][]string) {
 	urls := s.memberURLs()
-	for _, id := range s.votersInLog() {
+	for _, id := range s.VotersInLog() {
 		if id != self {
 			voters = append(voters, urls[id])
 		}
@@ -91,7 +92,7 @@ func without(lists [][]string, except []string) []string {
 // idInDatabase returns the ID of the member with this one's name and a peer URL in common, or 0.
 func (s *survey) idInDatabase() uint64 {
 	own := config.Strings(s.cfg.Cluster.InitialAdvertisePeerURLs)
-	for _, m := range s.db.members {
+	for _, m := range s.DB.Members {
 		if m.Name == s.cfg.Name && slices.ContainsFunc(m.PeerURLs, func(url string) bool { return slices.Contains(own, url) }) {
 			return m.ID
 		}
@@ -101,21 +102,5 @@ func (s *survey) idInDatabase() uint64 {
 
 // startsWithoutPeers reports whether the member will have no other voter or learner. The log must have been read.
 func (s *survey) startsWithoutPeers() bool {
-	return s.forcePending() || len(s.membersInLog()) == 1
-}
-
-// membersInLog estimates the sorted IDs of the voters and learners at the end of the log.
-func (s *survey) membersInLog() []uint64 {
-	ids := idsOf(s.from.ConfState)
-	for _, e := range s.log.Entries {
-		switch change := confChangeIn(e); {
-		case change == nil || change.GetType() == raftpb.ConfChangeUpdateNode:
-		case change.GetType() != raftpb.ConfChangeRemoveNode:
-			ids = append(ids, change.GetNodeId())
-		case e.GetIndex() <= max(s.log.HardState.GetCommit(), s.db.Index):
-			ids = slices.DeleteFunc(ids, func(id uint64) bool { return id == change.GetNodeId() })
-		}
-	}
-	slices.Sort(ids)
-	return slices.Compact(ids)
+	return s.forcePending() || len(s.MembersInLog()) == 1
 }

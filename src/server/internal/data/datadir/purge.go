@@ -136,7 +136,7 @@ func (d *Dir) retryIfFull(step func() error) error {
 	d.logPurge(d.Config.SnapDir(), "", gone, err)
 	d.removeUnclaimed()
 	wal.RemoveSpares(d.Config.WALPath(), d.WALOptions)
-	if p := d.found.preview; p != nil && d.Config.Storage.MaxWALs > 0 {
+	if p := d.found.Preview; p != nil && d.Config.Storage.MaxWALs > 0 {
 		gone, err = p.PurgeOlder(d.WALOptions)
 		d.logPurge(d.Config.WALPath(), ".wal", gone, err)
 	}

@@ -24,14 +24,14 @@ func (d *Dir) recover() error {
 			return err
 		}
 	}
-	from := d.found.from
+	from := d.found.From
 	if err := d.recoverStore(from); err != nil {
 		return d.found.diagnose(err)
 	}
 	d.Dropped = d.dropObsolete()
-	if d.found.short && d.found.startsWithoutPeers() {
+	if d.found.Short && d.found.startsWithoutPeers() {
 		d.Logger.Warn("the data directory was copied while the member was running, and may lack its last writes",
-			zap.String("data-dir", d.Config.DataDir), zap.Uint64("wal-index", d.found.lastIndex()), zap.Uint64("database-index", d.found.db.Index))
+			zap.String("data-dir", d.Config.DataDir), zap.Uint64("wal-index", d.found.LastIndex()), zap.Uint64("database-index", d.found.DB.Index))
 	}
 	contents, err := d.recoverLog(from)
 	if err != nil {
@@ -74,7 +74,7 @@ func (d *Dir) recoverLog(from wal.Mark) (*wal.Contents, error) {
 	if err := d.identify(contents.Metadata); err != nil {
 		return nil, err
 	}
-	if d.found.databaseCopiedLater() {
+	if d.found.DatabaseCopiedLater(d.found.alone()) {
 		if from, err = d.skipToDatabase(contents); err != nil {
 			return nil, err
 		}
@@ -87,7 +87,7 @@ func (d *Dir) recoverLog(from wal.Mark) (*wal.Contents, error) {
 		return nil, err
 	}
 	if d.Snapshot == nil && from.Index > 0 {
-		if err := d.replaceSnapshot(from, d.found.db.Applied, contents); err != nil {
+		if err := d.replaceSnapshot(from, d.found.DB.Applied, contents); err != nil {
 			return nil, err
 		}
 	}
@@ -111,6 +111,25 @@ func (d *Dir) recoverLog(from wal.Mark) (*wal.Contents, error) {
 	return contents, d.fillLog(d.Snapshot, contents)
 }
 
+// openLog opens the WAL at s.From.
+func (s *survey) openLog(o wal.Options) (log *wal.WAL, contents *wal.Contents, err error) {
+	if err := s.dropBound(); err != nil {
+		return nil, nil, err
+	}
+	if s.Preview != nil {
+		log, contents, err = s.Preview.Open(o)
+	} else {
+		log, contents, err = wal.Open(s.cfg.WALPath(), s.From, o)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := s.checkLineage(log.Position()); err != nil {
+		return nil, nil, errors.Join(err, log.Close())
+	}
+	return log, contents, nil
+}
+
 // identify reads the ids from the WAL's metadata.
 func (d *Dir) identify(metadata []byte) error {
 	var ids pb.Metadata
@@ -123,7 +142,7 @@ func (d *Dir) identify(metadata []byte) error {
 
 // checkUnchanged repeats the survey's comparison of positions, now that the files are locked.
 func (d *Dir) checkUnchanged(from wal.Mark, contents *wal.Contents) error {
-	if index := d.Store.ConsistentIndex(); index != d.found.db.Index || index > from.Index+uint64(len(contents.Entries)) {
+	if index := d.Store.ConsistentIndex(); index != d.found.DB.Index || index > from.Index+uint64(len(contents.Entries)) {
 		return fmt.Errorf("member: the database %s or the WAL %s changed during startup; stop any other process that uses them",
 			d.Store.Path(), d.Config.WALPath())
 	}

@@ -7,11 +7,11 @@ import (
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"quoin.dev/storage/state/membership"
 )
 
 const (
-	// bootstrapTerm is the term of the entries that add the initial members. No leader wrote them.
-	bootstrapTerm = 1
 	// keptFirst is how many of the first terms a History always lists. They tell two bootstraps apart.
 	keptFirst = 2
 )
@@ -118,11 +118,11 @@ func (h History) Holds(span Span) bool {
 }
 
 // Elected reports whether the log has an entry that a leader wrote.
-func (h History) Elected() bool { return h.end().Term > bootstrapTerm }
+func (h History) Elected() bool { return h.end().Term > membership.BootstrapTerm }
 
 // FirstElected returns the index of the first such entry that the history lists. There must be one.
 func (h History) FirstElected() uint64 {
-	return h.Spans[slices.IndexFunc(h.Spans, func(s Span) bool { return s.Term > bootstrapTerm })].First
+	return h.Spans[slices.IndexFunc(h.Spans, func(s Span) bool { return s.Term > membership.BootstrapTerm })].First
 }
 
 // upTo returns a copy of the spans up to an index.
@@ -151,7 +151,7 @@ func (h *History) Append(entries []*raftpb.Entry) {
 	}
 	for _, e := range entries {
 		s := h.extend(e.GetTerm(), e.GetIndex())
-		if s.Last == s.First+1 && s.Term > bootstrapTerm {
+		if s.Last == s.First+1 && s.Term > membership.BootstrapTerm {
 			s.Sum = crc32.ChecksumIEEE(e.GetData()) | 1
 		}
 	}

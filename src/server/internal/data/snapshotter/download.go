@@ -9,13 +9,11 @@ import (
 	"quoin.dev/storage/mvcc"
 	"quoin.dev/storage/schema"
 	"quoin.dev/storage/state/apply"
+	"quoin.dev/storage/state/membership"
 )
 
 // ErrNoData means that the member has never had a leader and is empty. Its snapshot would replace a backup with an empty file.
 var ErrNoData = errors.New("etcdserver: this member has never had a leader and holds no data: take the snapshot from another member")
-
-// bootstrapTerm is the term of the entries that a new or restored member writes itself. Every leader has a higher one.
-const bootstrapTerm = 1
 
 // Database is a copy of the database for a client. It contains everything that was applied when it was opened, and must be closed.
 type Database struct {
@@ -58,7 +56,7 @@ func (s *Snapshotter) OpenDatabase() (*Database, error) {
 
 // checkHasHistory returns ErrNoData if a database has no entry of any leader, and no keys, leases, users or roles from a restore.
 func checkHasHistory(b *backend.Backend) error {
-	if _, term := b.Applied(); term > bootstrapTerm {
+	if _, term := b.Applied(); term > membership.BootstrapTerm {
 		return nil
 	}
 	if revision, _, err := mvcc.Revisions(b); err != nil || revision > 1 {

@@ -9,6 +9,7 @@ import (
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/leasepb"
 	"quoin.dev/storage/schema"
+	"quoin.dev/storage/state/membership"
 )
 
 // A restored member has had no leader yet, but whatever it holds is worth a snapshot.
@@ -30,7 +31,7 @@ func TestRestoredDataCountsAsHistory(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.write(b)
-		b.Commit(backend.Applied{Index: 3, Term: bootstrapTerm})
+		b.Commit(backend.Applied{Index: 3, Term: membership.BootstrapTerm})
 		if err := errors.Join(checkHasHistory(b), b.Close()); !errors.Is(err, c.want) {
 			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}

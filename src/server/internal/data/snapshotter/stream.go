@@ -27,8 +27,6 @@ const (
 	// After a failure, the one append in flight ends at soleMessageBytes. A probe could overtake it, and so waits for soleSilence
 	// heartbeat intervals.
 	soleMessageBytes, soleSilence = 1 << 20, 10
-	// foundingTerm is the term of the entries that a bootstrap or a restore makes up. Equal entries of it do not imply equal data.
-	foundingTerm = 1
 )
 
 // stream is one attempt to bring a follower up to the log in memory.
@@ -92,7 +90,8 @@ func (s *stream) run() error {
 		return err
 	}
 	bytes := r.RemainingBytes()
-	if s.term == foundingTerm || bytes >= maxBytes {
+	// A bootstrap or a restore makes up the entries of its term, so equal ones do not imply equal data.
+	if s.term == membership.BootstrapTerm || bytes >= maxBytes {
 		return errSnapshot
 	}
 	rareSent.Reach()

@@ -41,19 +41,6 @@ func MembersAt(from *raftpb.Snapshot) *membership.Cluster {
 	return history
 }
 
-// ConfStateOf returns members in raft's form.
-func ConfStateOf(members []membership.Member) *raftpb.ConfState {
-	c := new(raftpb.ConfState)
-	for _, m := range members {
-		if m.IsLearner {
-			c.Learners = append(c.Learners, m.ID)
-		} else {
-			c.Voters = append(c.Voters, m.ID)
-		}
-	}
-	return c
-}
-
 func (s *Store) loadMembers(view *backend.View, b *backend.Backend) (*membership.Cluster, error) {
 	return membership.Load(view, b, membership.Options{MaxLearners: s.Config.Limits.MaxLearners, Version: version.API})
 }
@@ -75,7 +62,7 @@ func (s *Store) AdoptLegacy(from *raftpb.Snapshot, applied []*raftpb.Entry) erro
 		term = applied[len(applied)-1].GetTerm()
 	}
 	members := legacy.Members(list, applied, stored)
-	return s.rewriteMembers(members, list.Removed(), backend.Applied{Index: index, Term: term, ConfState: ConfStateOf(members)})
+	return s.rewriteMembers(members, list.Removed(), backend.Applied{Index: index, Term: term, ConfState: membership.ConfStateOf(members)})
 }
 
 func (s *Store) rewriteMembers(members []membership.Member, removed []uint64, at backend.Applied) (err error) {

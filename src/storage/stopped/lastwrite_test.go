@@ -1,4 +1,4 @@
-package datadir
+package stopped
 
 import (
 	"testing"
@@ -19,9 +19,9 @@ func TestEndsLike(t *testing.T) {
 		RequestTxn: nest(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: put("v", 0).Put}}),
 	}})
 	row := &mvccpb.KeyValue{Key: []byte("k"), Value: []byte("v")}
-	plain, tombstone := database{revision: 5, newest: row}, database{revision: 5}
+	plain, tombstone := Database{Revision: 5, newest: row}, Database{Revision: 5}
 	for name, tt := range map[string]struct {
-		db   database
+		db   Database
 		log  requests
 		want bool
 	}{
@@ -32,11 +32,12 @@ func TestEndsLike(t *testing.T) {
 		"nested transaction":   {plain, requests{put("x", 0), {Txn: txn}}, true},
 		"alarm since cleared":  {plain, requests{put("x", 0), {Alarm: &pb.AlarmRequest{}}}, true},
 		"auth since disabled":  {plain, requests{put("x", 0), {AuthDisable: &pb.AuthDisableRequest{}}}, true},
-		"auth or alarm":        {database{revision: 5, newest: row, refusesPuts: true}, requests{put("x", 0)}, true},
-		"compacted":            {database{revision: 5, newest: row, compacted: 7}, requests{put("x", 0)}, true},
+		"auth":                 {Database{Revision: 5, newest: row, AuthEnabled: true}, requests{put("x", 0)}, true},
+		"alarm":                {Database{Revision: 5, newest: row, Alarms: []*pb.AlarmMember{{}}}, requests{put("x", 0)}, true},
+		"compacted":            {Database{Revision: 5, newest: row, Compacted: 7}, requests{put("x", 0)}, true},
 		"revoked lease":        {tombstone, requests{put("x", 0), {LeaseRevoke: &pb.LeaseRevokeRequest{}}}, true},
 		"unexplained deletion": {tombstone, requests{put("x", 0)}, false},
-		"no rows":              {database{compacted: -1}, requests{put("x", 0)}, false},
+		"no rows":              {Database{Compacted: -1}, requests{put("x", 0)}, false},
 	} {
 		var entries []*raftpb.Entry
 		for _, r := range tt.log {

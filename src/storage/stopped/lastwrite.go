@@ -1,4 +1,4 @@
-package datadir
+package stopped
 
 import (
 	"bytes"
@@ -11,8 +11,9 @@ import (
 
 // endsLike reports whether the newest key row can be the result of entries. It searches backwards for a request that may have written
 // the row. Reaching a put that cannot have failed disproves that, since its row would be newer. In doubt it returns true.
-func (db *database) endsLike(entries []*raftpb.Entry) bool {
-	if db.refusesPuts || db.compacted >= db.revision { // a compaction may remove the newest rows
+func (db *Database) endsLike(entries []*raftpb.Entry) bool {
+	refusesPuts := db.AuthEnabled || len(db.Alarms) > 0
+	if refusesPuts || db.Compacted >= db.Revision { // a compaction may remove the newest rows
 		return true
 	}
 	for _, e := range slices.Backward(entries) {
@@ -33,17 +34,17 @@ func (db *database) endsLike(entries []*raftpb.Entry) bool {
 	return true
 }
 
-func (db *database) mayEndWith(r *pb.InternalRaftRequest) bool {
+func (db *Database) mayEndWith(r *pb.InternalRaftRequest) bool {
 	return db.endsWithPut(r.Put) || db.endsWithTxn(r.Txn) || (r.DeleteRange != nil || r.LeaseRevoke != nil) && db.endsWithDelete()
 }
 
-func (db *database) endsWithDelete() bool { return db.revision > 0 && db.newest == nil }
+func (db *Database) endsWithDelete() bool { return db.Revision > 0 && db.newest == nil }
 
-func (db *database) endsWithPut(p *pb.PutRequest) bool {
+func (db *Database) endsWithPut(p *pb.PutRequest) bool {
 	return p != nil && db.newest != nil && bytes.Equal(p.Key, db.newest.Key) && (p.IgnoreValue || bytes.Equal(p.Value, db.newest.Value))
 }
 
-func (db *database) endsWithTxn(t *pb.TxnRequest) bool {
+func (db *Database) endsWithTxn(t *pb.TxnRequest) bool {
 	return slices.ContainsFunc(slices.Concat(t.GetSuccess(), t.GetFailure()), func(op *pb.RequestOp) bool {
 		return db.endsWithPut(op.GetRequestPut()) || db.endsWithTxn(op.GetRequestTxn()) || op.GetRequestDeleteRange() != nil && db.endsWithDelete()
 	})
