@@ -10,7 +10,6 @@ import (
 	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
 	"quoin.dev/storage/backend"
-	"quoin.dev/utl/internal/inspect"
 	"quoin.dev/utl/internal/printer"
 	"quoin.dev/utl/internal/storefile"
 )
@@ -88,7 +87,7 @@ func (a *app) bboltBucketsCommand() *cobra.Command {
 }
 
 func (a *app) bboltDumpCommand() *cobra.Command {
-	var style inspect.Style
+	var style printer.Style
 	var from int64
 	var limit int
 	cmd := &cobra.Command{

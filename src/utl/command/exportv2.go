@@ -10,7 +10,7 @@ import (
 	"quoin.dev/pkg/cli"
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/v2layout"
-	"quoin.dev/utl/internal/inspect"
+	"quoin.dev/utl/internal/migrate"
 )
 
 func (a *app) exportV2Command() *cobra.Command {
@@ -34,7 +34,7 @@ func (a *app) exportV2Command() *cobra.Command {
 			lines := json.NewEncoder(out)
 			lines.SetEscapeHTML(false)
 			var outErr error
-			err := inspect.ReadV2Keys(memberSubdir(args[0], layout.Snap), walDir, func(e v2layout.Exported) error {
+			err := migrate.ReadV2Keys(memberSubdir(args[0], layout.Snap), walDir, func(e v2layout.Exported) error {
 				outErr = lines.Encode(e)
 				return outErr
 			})

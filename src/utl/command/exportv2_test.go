@@ -9,7 +9,7 @@ import (
 )
 
 func TestExportV2(t *testing.T) {
-	const dir = "../internal/inspect/testdata/etcd34"
+	const dir = "../internal/migrate/testdata/etcd34"
 	want, err := os.ReadFile(dir + "/want.json")
 	if err != nil {
 		t.Fatal(err)

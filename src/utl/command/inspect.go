@@ -9,7 +9,6 @@ import (
 
 	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/plain"
-	"quoin.dev/utl/internal/inspect"
 	"quoin.dev/utl/internal/printer"
 )
 
@@ -34,7 +33,7 @@ func (a *app) newLister() (*lister, error) {
 	return nil, cli.Exit(cli.BadFeature, fmt.Errorf("%s not supported as output format", a.writeOut))
 }
 
-func (l *lister) add(line inspect.Pairs) error {
+func (l *lister) add(line printer.Pairs) error {
 	if l.format == "simple" {
 		_, err := plain.Fprintln(l.out, line)
 		return cli.OutputError(err)
@@ -54,7 +53,7 @@ func (l *lister) end(err error) error {
 }
 
 // styleFlags registers the flags that limit how much of each item is shown.
-func styleFlags(cmd *cobra.Command, s *inspect.Style) {
+func styleFlags(cmd *cobra.Command, s *printer.Style) {
 	cmd.Flags().IntVar(&s.ValueBytes, "value-bytes", 64, "truncate each key and value to this many bytes (0: no limit)")
 }
 

@@ -16,7 +16,7 @@ import (
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/wal"
-	"quoin.dev/utl/internal/inspect"
+	"quoin.dev/utl/internal/printer"
 )
 
 func (a *app) walCommand() *cobra.Command {
@@ -33,7 +33,7 @@ func (a *app) walCommand() *cobra.Command {
 var recordTypes = []string{"crc", "entry", "metadata", "snapshot", "state"}
 
 func (a *app) walDumpCommand() *cobra.Command {
-	var style inspect.Style
+	var style printer.Style
 	var from, to uint64
 	var types []string
 	cmd := &cobra.Command{
@@ -67,7 +67,7 @@ func (a *app) walDumpCommand() *cobra.Command {
 				if a.ctx.Err() != nil {
 					return errStopListing
 				}
-				if len(types) > 0 && !slices.Contains(types, inspect.Kind(r)) || r.Entry != nil && outside(r.Entry.GetIndex(), from, to) {
+				if len(types) > 0 && !slices.Contains(types, printer.RecordKind(r)) || r.Entry != nil && outside(r.Entry.GetIndex(), from, to) {
 					return nil
 				}
 				return l.add(style.Record(r))
@@ -133,7 +133,7 @@ func isDir(path string) bool {
 }
 
 func (a *app) walSnapshotsCommand() *cobra.Command {
-	var style inspect.Style
+	var style printer.Style
 	cmd := &cobra.Command{
 		Use:   "snapshots <directory or filename>",
 		Short: "List raft snapshots with their index, term and members",
@@ -157,11 +157,11 @@ func (a *app) walSnapshotsCommand() *cobra.Command {
 			var first error // an unreadable file does not stop the listing
 			for _, file := range files {
 				s, err := snap.ReadFile(vfs.OS(), file)
-				line := inspect.Pairs{{Name: "file", Value: filepath.Base(file)}}
+				line := printer.Pairs{{Name: "file", Value: filepath.Base(file)}}
 				if err == nil {
 					line = style.Snapshot(file, s)
 				} else {
-					line = append(line, inspect.Pair{Name: "problem", Value: err.Error()})
+					line = append(line, printer.Pair{Name: "problem", Value: err.Error()})
 					if first == nil {
 						first = err
 					}

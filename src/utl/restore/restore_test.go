@@ -29,7 +29,7 @@ import (
 	"quoin.dev/storage/schema"
 	"quoin.dev/storage/snap"
 	"quoin.dev/storage/wal"
-	"quoin.dev/utl/internal/inspect"
+	"quoin.dev/utl/internal/printer"
 	"quoin.dev/utl/internal/storefile"
 	"quoin.dev/utl/restore"
 )
@@ -113,8 +113,8 @@ func compareLog(t *testing.T, dir string, w captured) {
 	i := 0
 	_, err := wal.Records(dir, wal.Options{}, func(r wal.Record) error {
 		if i < len(w.Records) { // the capture has the first six
-			if want := w.Records[i]; r.CRC != want.CRC || r.Offset != want.Offset || inspect.Kind(r) != want.Type {
-				t.Errorf("record %d is %s at %d with checksum %d, want %+v", i, inspect.Kind(r), r.Offset, r.CRC, want)
+			if want := w.Records[i]; r.CRC != want.CRC || r.Offset != want.Offset || printer.RecordKind(r) != want.Type {
+				t.Errorf("record %d is %s at %d with checksum %d, want %+v", i, printer.RecordKind(r), r.Offset, r.CRC, want)
 			}
 		}
 		i++

@@ -1,4 +1,4 @@
-// Package migrate changes the storage version of a stopped member's data directory.
+// Package migrate prepares a stopped member's data for another etcd version: it changes the storage version, and exports v2 keys.
 package migrate
 
 import (

@@ -1,4 +1,5 @@
-// Package printer writes the results of quoinutl commands in the formats of --write-out.
+// Package printer renders a member's database rows, log entries and snapshots, and writes the results of quoinutl commands in the
+// formats of --write-out.
 package printer
 
 import (

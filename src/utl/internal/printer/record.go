@@ -1,4 +1,4 @@
-package inspect
+package printer
 
 import (
 	"fmt"
@@ -14,7 +14,7 @@ import (
 
 // Record renders a WAL record.
 func (s Style) Record(r wal.Record) Pairs {
-	out := Pairs{{"segment", filepath.Base(r.Path)}, {"offset", r.Offset}, {"type", Kind(r)}}
+	out := Pairs{{"segment", filepath.Base(r.Path)}, {"offset", r.Offset}, {"type", RecordKind(r)}}
 	switch {
 	case r.Metadata != nil:
 		return append(out, s.metadata(r.Metadata)...)
@@ -30,8 +30,8 @@ func (s Style) Record(r wal.Record) Pairs {
 	return append(out, Pair{"crc", fmt.Sprintf("%08x", r.CRC)})
 }
 
-// Kind names the type of a record.
-func Kind(r wal.Record) string {
+// RecordKind names the type of a record.
+func RecordKind(r wal.Record) string {
 	switch {
 	case r.Metadata != nil:
 		return "metadata"

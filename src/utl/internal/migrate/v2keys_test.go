@@ -1,4 +1,4 @@
-package inspect_test
+package migrate_test
 
 import (
 	"bufio"
@@ -9,12 +9,12 @@ import (
 	"testing"
 
 	"quoin.dev/storage/v2layout"
-	"quoin.dev/utl/internal/inspect"
+	"quoin.dev/utl/internal/migrate"
 )
 
 // The files are those of etcd 3.4 with --snapshot-count 10, after requests of all kinds. want.json is what its v2 API had at the end. It can be
 // read from any of the snapshots, and from the log alone.
-func TestRead(t *testing.T) {
+func TestReadV2Keys(t *testing.T) {
 	want, err := os.ReadFile("testdata/etcd34/want.json")
 	if err != nil {
 		t.Fatal(err)
@@ -37,7 +37,7 @@ func TestRead(t *testing.T) {
 		var got strings.Builder
 		out := json.NewEncoder(&got)
 		out.SetEscapeHTML(false)
-		err := inspect.ReadV2Keys(dir, "testdata/etcd34/wal", func(e v2layout.Exported) error { return out.Encode(e) })
+		err := migrate.ReadV2Keys(dir, "testdata/etcd34/wal", func(e v2layout.Exported) error { return out.Encode(e) })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -53,13 +53,13 @@ func TestRead(t *testing.T) {
 	}
 }
 
-func TestDamage(t *testing.T) {
+func TestReadV2KeysReportsDamage(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "0000000000000002-000000000000002c.snap"), []byte("x"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for name, at := range map[string][2]string{"snapshot": {dir, "testdata/etcd34/wal"}, "no log": {t.TempDir(), dir}} {
-		if err := inspect.ReadV2Keys(at[0], at[1], func(v2layout.Exported) error { return nil }); err == nil {
+		if err := migrate.ReadV2Keys(at[0], at[1], func(v2layout.Exported) error { return nil }); err == nil {
 			t.Errorf("%s: no error", name)
 		}
 	}

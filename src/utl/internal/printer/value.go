@@ -1,5 +1,4 @@
-// Package inspect renders a member's database rows, log entries, snapshots and v2 keys for people and scripts.
-package inspect
+package printer
 
 import (
 	"encoding/json"

@@ -1,4 +1,4 @@
-package inspect
+package printer
 
 import (
 	"encoding/json"
