@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"slices"
 )
 
 // Ownership says through which user or group a service reaches its files. Tools that an operator runs pass it on to the files that they
@@ -60,4 +62,59 @@ func (o Ownership) Apply(dir *os.Root, name string) error {
 		return f.Chmod(info.Mode() | 0o070 | fs.ModeSetgid)
 	}
 	return f.Chmod(info.Mode() | 0o060)
+}
+
+// Give is Apply for a path.
+func (o Ownership) Give(path string) error {
+	path = filepath.Clean(path)
+	parent, err := os.OpenRoot(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	defer parent.Close()
+	return o.Apply(parent, filepath.Base(path))
+}
+
+// GiveTree changes a directory and everything in it. The directory comes last, so that the new owner cannot redirect the other changes.
+func (o Ownership) GiveTree(dir string) error {
+	dir = filepath.Clean(dir)
+	parent, err := os.OpenRoot(filepath.Dir(dir))
+	if err != nil {
+		return err
+	}
+	defer parent.Close()
+	var names []string
+	err = fs.WalkDir(parent.FS(), filepath.Base(dir), func(name string, _ fs.DirEntry, err error) error {
+		names = append(names, name)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	for _, name := range slices.Backward(names) {
+		if err := o.Apply(parent, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// FS returns the operating system's file system, in which each file that is created gets this ownership.
+func (o Ownership) FS() FS { return owned{OS(), o} }
+
+type owned struct {
+	FS
+	owner Ownership
+}
+
+// OpenFile implements FS.
+func (o owned) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
+	f, err := o.FS.OpenFile(name, flag, perm)
+	if err != nil || flag&os.O_CREATE == 0 {
+		return f, err
+	}
+	if err := o.owner.Give(name); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
 }

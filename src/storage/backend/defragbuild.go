@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"quoin.dev/pkg/meter"
+	"quoin.dev/pkg/vfs"
 	"quoin.dev/storage/internal/boltfile"
 )
 
@@ -41,7 +42,7 @@ func (t *defragCopy) build(ctx context.Context, p *progress) ([]rest, error) {
 	t.b.mu.RLock()
 	old := t.b.db.file
 	t.b.mu.RUnlock()
-	_ = inheritAccess(f, old) // the member can open the copy in any case
+	_ = vfs.InheritAccess(f, old) // the member can open the copy in any case
 	file := boltfile.NewBuilder(f)
 	keys := file.Tree()
 	var afterKey []byte

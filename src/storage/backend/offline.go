@@ -75,7 +75,7 @@ func compactInto(o Options, old *readTx, name string) (size FileSize, err error)
 		return size, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	if err := inheritAccess(f, old.file); err != nil {
+	if err := vfs.InheritAccess(f, old.file); err != nil {
 		return size, err
 	}
 	file := boltfile.NewBuilder(f)

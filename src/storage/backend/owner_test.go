@@ -2,7 +2,6 @@ package backend
 
 import (
 	"os"
-	"path/filepath"
 	"testing"
 
 	. "github.com/onsi/gomega"
@@ -29,15 +28,4 @@ func TestDefragmentationKeepsOwnerAndMode(t *testing.T) {
 	_, _, err = open(t, Options{Path: path}).Defragment(t.Context())
 	check(t, err)
 	expectKept()
-}
-
-func TestAccessIsNotInheritedFromOrByAFailedFile(t *testing.T) {
-	g, dir := NewWithT(t), t.TempDir()
-	working, err := os.Create(filepath.Join(dir, "working"))
-	check(t, err)
-	defer working.Close()
-	failed, err := openClosed(filepath.Join(dir, "failed"), os.O_CREATE, fileMode)
-	check(t, err)
-	g.Expect(inheritAccess(working, failed)).To(MatchError(ContainSubstring(failed.Name())))
-	g.Expect(inheritAccess(failed, working)).To(MatchError(ContainSubstring(failed.Name())))
 }

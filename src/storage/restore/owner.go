@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -45,10 +44,10 @@ func (m *Member) giveAway(owner vfs.Ownership, destination, tree string, parents
 		}
 		return
 	}
-	err := chown(owner, tree, true)
+	err := owner.GiveTree(tree)
 	for _, dir := range parents {
 		if vfs.OwnershipOf(dir) == nobody {
-			err = errors.Join(err, chown(owner, dir, false))
+			err = errors.Join(err, owner.Give(dir))
 		}
 	}
 	if err != nil {
@@ -63,30 +62,4 @@ func chownAdvice(owner vfs.Ownership, dir string) string {
 		command += " && chmod -R g+rwX " + human.ShellPath(dir, "")
 	}
 	return "run `" + command + "`"
-}
-
-// chown changes dir itself last, so that the new owner cannot redirect the other changes.
-func chown(owner vfs.Ownership, dir string, recursive bool) error {
-	dir = filepath.Clean(dir)
-	parent, err := os.OpenRoot(filepath.Dir(dir))
-	if err != nil {
-		return err
-	}
-	defer parent.Close()
-	var names []string
-	err = fs.WalkDir(parent.FS(), filepath.Base(dir), func(name string, _ fs.DirEntry, err error) error {
-		if names = append(names, name); err == nil && !recursive {
-			return fs.SkipAll
-		}
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	for _, name := range slices.Backward(names) {
-		if err := owner.Apply(parent, name); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -11,19 +11,19 @@ import (
 // run with sudo would lock the service out of its backups. It ignores errors, since some file systems have no owners.
 // On Windows it does nothing: Geteuid returns -1, and files inherit the directory's access list.
 func adoptOwner(dir string, names ...string) {
-	info, err := os.Stat(dir)
-	if err != nil || os.Geteuid() != 0 {
+	owner := vfs.OwnershipOf(dir)
+	if os.Geteuid() != 0 || owner.UID == 0 {
 		return
 	}
-	uid, gid, _ := vfs.Owner(info)
+	owner.Shared = false          // backups stay private, also on a volume that a group may write
 	root, err := os.OpenRoot(dir) // the owner's symbolic links must not lead elsewhere
 	if err != nil {
 		return
 	}
 	defer root.Close()
 	for _, name := range names {
-		for ; name != "." && uid != 0; name = path.Dir(name) {
-			_ = root.Lchown(name, uid, gid)
+		for ; name != "."; name = path.Dir(name) {
+			_ = owner.Apply(root, name)
 		}
 	}
 }

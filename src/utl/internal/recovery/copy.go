@@ -120,7 +120,8 @@ func (r *Recovery) removePartial(own string) error {
 }
 
 func (r *Recovery) fill(ctx context.Context, dir string) error {
-	files := ownedLike(r.chosen.dir.member())
+	owner := vfs.OwnershipOf(r.chosen.dir.member())
+	files := owner.FS()
 	for _, name := range copyLayout {
 		if err := os.Mkdir(filepath.Join(dir, name), 0o700); err != nil {
 			return err
@@ -138,14 +139,14 @@ func (r *Recovery) fill(ctx context.Context, dir string) error {
 	}
 	for _, name := range slices.Backward(copyLayout) {
 		path := filepath.Join(dir, name)
-		if err := errors.Join(files.give(path), files.SyncDir(path)); err != nil {
+		if err := errors.Join(owner.Give(path), files.SyncDir(path)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func copyFile(ctx context.Context, files owned, from, to string, copied func(bytes int64)) (err error) {
+func copyFile(ctx context.Context, files vfs.FS, from, to string, copied func(bytes int64)) (err error) {
 	in, err := os.Open(from)
 	if err != nil {
 		return err

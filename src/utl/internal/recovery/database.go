@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"quoin.dev/pkg/vfs"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/restore"
 	"quoin.dev/storage/state/legacy"
@@ -12,7 +13,7 @@ import (
 )
 
 // buildDatabase writes the recovered database to path, and returns the members in the form of a raft snapshot.
-func (r *Recovery) buildDatabase(ctx context.Context, files owned, path string) (image []byte, err error) {
+func (r *Recovery) buildDatabase(ctx context.Context, files vfs.FS, path string) (image []byte, err error) {
 	s := r.chosen
 	progress, done := r.options.Progress("writing the new database", s.lock.Size()), int64(0)
 	err = copyFile(ctx, files, s.files.DB.Path, path, func(n int64) {

@@ -26,7 +26,7 @@ const workFile = "tmp-recovered.db"
 // replace turns the chosen survivor into the recovered member.
 func (r *Recovery) replace(ctx context.Context) (err error) {
 	s := r.chosen
-	files := ownedLike(s.dir.member())
+	files := vfs.OwnershipOf(s.dir.member()).FS()
 	snaps, err := snap.Open(layout.SnapDir(s.dir.Data), snap.Options{FS: files})
 	if err != nil {
 		return err
@@ -84,7 +84,7 @@ func (s *survivor) dropBound(files vfs.FS) error {
 }
 
 // stage writes the database, the raft snapshot and the marker.
-func (r *Recovery) stage(ctx context.Context, files owned, snaps *snap.Dir) error {
+func (r *Recovery) stage(ctx context.Context, files vfs.FS, snaps *snap.Dir) error {
 	if _, err := snaps.RemoveTemporary(); err != nil {
 		return err
 	}

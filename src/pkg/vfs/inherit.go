@@ -1,16 +1,14 @@
-package backend
+package vfs
 
 import (
 	"fmt"
 	"os"
 	"path/filepath"
-
-	"quoin.dev/pkg/vfs"
 )
 
-// inheritAccess gives a new file the owner, group and mode of the file that it will replace. It fails only if the owner
+// InheritAccess gives a new file the owner, group and mode of the file that it will replace. It fails only if the owner
 // would be locked out. An ordinary user cannot set every group, and some file systems have no modes.
-func inheritAccess(f, old *os.File) error {
+func InheritAccess(f, old *os.File) error {
 	want, err := old.Stat()
 	if err != nil {
 		return err
@@ -19,12 +17,12 @@ func inheritAccess(f, old *os.File) error {
 	if err != nil {
 		return err
 	}
-	uid, gid, ok := vfs.Owner(want)
+	uid, gid, ok := Owner(want)
 	if !ok {
 		return nil
 	}
 	mode := want.Mode().Perm()
-	if haveUID, haveGID, _ := vfs.Owner(have); haveUID != uid || haveGID != gid {
+	if haveUID, haveGID, _ := Owner(have); haveUID != uid || haveGID != gid {
 		err := f.Chown(uid, gid)
 		if err != nil && mode&0o060 == 0o060 && (uid == 0 || isSetgid(filepath.Dir(old.Name()))) { // on a group-owned volume, the service need not own its files
 			err = f.Chown(-1, gid)

@@ -1,18 +1,24 @@
-package backend
+package vfs_test
 
 import (
 	"errors"
 	"os"
 	"runtime"
+	"strings"
 	"testing"
 
-	. "github.com/onsi/gomega"
 	"golang.org/x/sys/unix"
 
 	"quoin.dev/pkg/vfs"
 )
 
 func TestOrdinaryUserInheritsAccessWithoutLockingOutTheOwner(t *testing.T) {
+	check := func(t *testing.T, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
 	const user, ownGroup, sharedGroup, foreign = 4321, 4321, 4322, 5000
 	type access struct {
 		uid, gid int
@@ -30,7 +36,6 @@ func TestOrdinaryUserInheritsAccessWithoutLockingOutTheOwner(t *testing.T) {
 		"own file of a foreign group":             {access{user, foreign, 0o664}, 0, access{user, ownGroup, 0o604}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			g := NewWithT(t)
 			t.Chdir(t.TempDir()) // the user may not enter its parents
 			err := os.Chmod(".", 0o755|c.dirMode)
 			if c.dirMode != 0 && errors.Is(err, os.ErrPermission) {
@@ -47,7 +52,7 @@ func TestOrdinaryUserInheritsAccessWithoutLockingOutTheOwner(t *testing.T) {
 				check(t, f.Chmod(a.mode))
 				return f
 			}
-			old, fresh := create("old", c.old), create("new", access{user, ownGroup, fileMode})
+			old, fresh := create("old", c.old), create("new", access{user, ownGroup, 0o600})
 			result := make(chan error)
 			go func() {
 				runtime.LockOSThread() // never unlocked, so the thread and its IDs end with the goroutine
@@ -57,20 +62,40 @@ func TestOrdinaryUserInheritsAccessWithoutLockingOutTheOwner(t *testing.T) {
 					result <- errors.ErrUnsupported
 					return
 				}
-				result <- inheritAccess(fresh, old)
+				result <- vfs.InheritAccess(fresh, old)
 			}()
 			switch err := <-result; {
 			case errors.Is(err, errors.ErrUnsupported):
 				t.Skip("this process cannot act as another user")
 			case c.want == access{}:
-				g.Expect(err).To(MatchError(HavePrefix("preserve the file owner")))
+				if err == nil || !strings.HasPrefix(err.Error(), "preserve the file owner") {
+					t.Errorf("got %v, want a refusal", err)
+				}
 			default:
 				check(t, err)
 				info, err := fresh.Stat()
 				check(t, err)
 				uid, gid, _ := vfs.Owner(info)
-				g.Expect(access{uid, gid, info.Mode()}).To(Equal(c.want))
+				if got := (access{uid, gid, info.Mode()}); got != c.want {
+					t.Errorf("got %+v, want %+v", got, c.want)
+				}
 			}
 		})
+	}
+}
+
+func TestAccessIsNotInheritedFromOrByAClosedFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	open, openErr := os.Create("open")
+	closed, closedErr := os.Create("closed")
+	if err := errors.Join(openErr, closedErr, closed.Close()); err != nil {
+		t.Fatal(err)
+	}
+	defer open.Close()
+	if err := vfs.InheritAccess(open, closed); !errors.Is(err, os.ErrClosed) {
+		t.Errorf("from a closed file: got %v", err)
+	}
+	if err := vfs.InheritAccess(closed, open); !errors.Is(err, os.ErrClosed) {
+		t.Errorf("by a closed file: got %v", err)
 	}
 }
