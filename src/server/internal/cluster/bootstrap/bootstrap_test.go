@@ -106,6 +106,16 @@ func TestFoundRefusesWrongFlags(t *testing.T) {
 	}
 }
 
+func TestMismatchNamesTheURLThatDiffers(t *testing.T) {
+	o := options("a", "a=http://node-a:1,a=http://node-a:2,a=http://node-a:3")
+	o.AdvertisePeerURLs = []string{"http://127.0.0.1:0", "http://127.0.0.1:1", "http://127.0.0.1:3"}
+	o.LookupHost = func(context.Context, string) ([]string, error) { return []string{"127.0.0.1"}, nil }
+	const want = `(resolved urls: "http://127.0.0.1:0" != "http://node-a:2")`
+	if _, err := bootstrap.Found(t.Context(), o); err == nil || !strings.HasSuffix(err.Error(), want) {
+		t.Errorf("got %v, want %s", err, want)
+	}
+}
+
 func TestNamesAreComparedByAddress(t *testing.T) {
 	var calls atomic.Int32
 	o := options("a", "a=http://node-a:1")
@@ -125,7 +135,7 @@ func TestNamesAreComparedByAddress(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	o.LookupHost = options("", "").LookupHost
-	if _, err := bootstrap.Found(ctx, o); err == nil || !strings.Contains(err.Error(), "failed to resolve node-a") {
+	if _, err := bootstrap.Found(ctx, o); err == nil || !strings.Contains(err.Error(), "failed to resolve http://node-a:1") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -5,30 +5,15 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 )
 
 // sameURLs compares two lists of URLs, first as text and then by resolved address, since one side may use a host name and the
 // other an IP address. difference is nil if the lists match. err is set if a name cannot be resolved.
 func (o Options) sameURLs(ctx context.Context, a, b []string) (difference, err error) {
-	a, b = slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b))
-	if len(a) != len(b) {
-		return fmt.Errorf("len(%q) != len(%q)", a, b), nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
-	// All lookups share resolveTimeout, instead of the shorter timeout that SameURLs gives to each.
-	lookup := func(_ context.Context, host string) (addresses []string, _ error) {
-		if err == nil {
-			addresses, err = o.resolve(ctx, host)
-		}
-		return addresses, err
-	}
-	if SameURLs(ctx, lookup, a, b) || err != nil {
-		return nil, err
-	}
-	return fmt.Errorf("resolved urls: %q != %q", strings.Join(a, ","), strings.Join(b, ",")), nil
+	return compareURLs(a, b, func(url, host string) ([]string, error) { return o.resolve(ctx, url, host) })
 }
 
 func sameText(a, b []string) bool { return slices.Equal(normalizeURLs(a), normalizeURLs(b)) }
@@ -37,8 +22,8 @@ func intersect(a, b []string) bool {
 	return slices.ContainsFunc(a, func(s string) bool { return slices.Contains(b, s) })
 }
 
-// resolve returns the addresses of a host. As in etcd, localhost matches only itself.
-func (o Options) resolve(ctx context.Context, host string) ([]string, error) {
+// resolve returns the addresses of a URL's host. As in etcd, localhost matches only itself.
+func (o Options) resolve(ctx context.Context, url, host string) ([]string, error) {
 	if host == "localhost" {
 		return nil, nil
 	}
@@ -48,10 +33,10 @@ func (o Options) resolve(ctx context.Context, host string) ([]string, error) {
 			return addresses, nil
 		}
 		// In a new deployment, DNS records may appear shortly after the members start.
-		o.log("failed to resolve a peer URL; retrying", host, err)
+		o.log("failed to resolve a peer URL; retrying", url, err)
 		select {
 		case <-ctx.Done():
-			return nil, fmt.Errorf("failed to resolve %s within %s: %v", host, resolveTimeout, err)
+			return nil, fmt.Errorf("failed to resolve %s within %s: %v", url, resolveTimeout, err)
 		case <-time.After(cmp.Or(o.RetryPause, time.Second)):
 		}
 	}

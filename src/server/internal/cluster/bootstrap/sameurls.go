@@ -2,6 +2,7 @@ package bootstrap
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -17,26 +18,52 @@ const lookupTimeout = 5 * time.Second
 // SameURLs reports whether two lists of URLs currently point to the same endpoints. It ignores order and trailing slashes, and a
 // host name matches any of its addresses. lookup works like net.Resolver.LookupHost and is called only if the URLs differ as text.
 func SameURLs(ctx context.Context, lookup func(context.Context, string) ([]string, error), a, b []string) bool {
+	difference, _ := compareURLs(a, b, func(_, host string) ([]string, error) {
+		ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+		defer cancel()
+		if addresses, err := lookup(ctx, host); err == nil {
+			return addresses, nil
+		}
+		return nil, nil // the URL still matches its own text
+	})
+	return difference == nil
+}
+
+// resolver returns the addresses of the host of a URL.
+type resolver func(url, host string) ([]string, error)
+
+// compareURLs pairs the URLs of two lists, first as text and then by address. difference names a URL of each list that has no partner,
+// or is nil if they match. err is the first error of resolve.
+func compareURLs(a, b []string, resolve resolver) (difference, err error) {
 	a, b = normalizeURLs(a), normalizeURLs(b)
 	if slices.Equal(a, b) {
-		return true
+		return nil, nil
 	}
 	if len(a) != len(b) {
-		return false
+		return fmt.Errorf("len(%q) != len(%q)", a, b), nil
 	}
-	left := make([][]string, len(b))
+	unpaired := make([][]string, len(b))
 	for i, u := range b {
-		left[i] = resolvedForms(ctx, lookup, u)
-	}
-	for _, u := range a {
-		own := resolvedForms(ctx, lookup, u)
-		i := slices.IndexFunc(left, func(other []string) bool { return intersect(own, other) })
-		if i < 0 {
-			return false
+		if unpaired[i], err = resolvedForms(u, resolve); err != nil {
+			return nil, err
 		}
-		left = slices.Delete(left, i, i+1)
 	}
-	return true
+	var differing []string
+	for _, u := range a {
+		own, err := resolvedForms(u, resolve)
+		if err != nil {
+			return nil, err
+		}
+		if i := slices.IndexFunc(unpaired, func(other []string) bool { return intersect(own, other) }); i >= 0 {
+			unpaired = slices.Delete(unpaired, i, i+1)
+		} else {
+			differing = append(differing, u)
+		}
+	}
+	if len(differing) > 0 {
+		return fmt.Errorf("resolved urls: %q != %q", differing[0], unpaired[0][0]), nil
+	}
+	return nil, nil
 }
 
 // normalizeURLs returns the URLs sorted, with scheme and host in lower case and without a trailing slash.
@@ -54,18 +81,16 @@ func normalizeURLs(list []string) []string {
 }
 
 // resolvedForms returns the URL itself, plus one comparison key for each address of its host.
-func resolvedForms(ctx context.Context, lookup func(context.Context, string) ([]string, error), raw string) []string {
+func resolvedForms(raw string, resolve resolver) ([]string, error) {
 	forms := []string{raw}
 	u, err := url.Parse(clusterurl.Unbracket(raw))
 	if err != nil || strings.HasPrefix(u.Scheme, "unix") {
-		return forms
+		return forms, nil
 	}
 	addresses := []string{u.Hostname()}
 	if _, err := netip.ParseAddr(u.Hostname()); err != nil {
-		ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-		defer cancel()
-		if addresses, err = lookup(ctx, u.Hostname()); err != nil {
-			return forms
+		if addresses, err = resolve(raw, u.Hostname()); err != nil {
+			return nil, err
 		}
 	}
 	for _, text := range addresses {
@@ -73,5 +98,5 @@ func resolvedForms(ctx context.Context, lookup func(context.Context, string) ([]
 			forms = append(forms, u.Scheme+" "+address.Unmap().String()+" "+u.Port()+" "+u.Path)
 		}
 	}
-	return forms
+	return forms, nil
 }
