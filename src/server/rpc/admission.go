@@ -34,6 +34,7 @@ type admission struct {
 	standard        bool          // gRPC reads and encodes all messages; see standard.go
 	inflating       chan struct{} // a value for each request that is being decompressed, and so is not charged yet
 	top             *top
+	private         privateCheck
 	streams         map[string]budget.Kind  // by full method name; complete before the first call
 	finite          map[string]directMethod // likewise
 }

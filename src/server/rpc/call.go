@@ -61,6 +61,8 @@ func (c *callContext) begin(ctx context.Context, a *admission, kind budget.Kind)
 				return nil
 			}
 		}
+	} else { // the gateway's direct calls have no stream
+		a.private.observe(c.stream)
 	}
 	return c.conn.client.Begin(c.hold, kind, c)
 }

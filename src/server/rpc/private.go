@@ -2,7 +2,10 @@ package rpc
 
 import (
 	"reflect"
+	"sync"
 
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
 )
 
@@ -21,4 +24,20 @@ func streamID(s transportStream) uint32 {
 		return uint32(v.FieldByName("id").Uint())
 	}
 	return 0
+}
+
+// privateCheck warns if gRPC lacks the private parts. The zero value does nothing.
+type privateCheck struct {
+	logger *zap.Logger
+	once   sync.Once
+}
+
+// observe checks the stream of a call, which is nil if it lacks the methods. The first call tells for all.
+func (p *privateCheck) observe(s transportStream) {
+	p.once.Do(func() {
+		if p.logger != nil && (s == nil || streamID(s) == 0) {
+			p.logger.Warn("this gRPC version does not support exact memory accounting; clients can exceed the memory budget",
+				zap.String("grpc-version", grpc.Version))
+		}
+	})
 }

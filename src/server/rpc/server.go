@@ -89,6 +89,7 @@ func NewServer(m *member.Member, o Options) (*grpc.Server, grpc.UnaryClientInter
 		maxMessageBytes: int64(m.MaxRequestBytes() + OverheadBytes), streams: map[string]budget.Kind{}, finite: map[string]directMethod{},
 		standard: len(o.Additional) > 0, inflating: make(chan struct{}, runtime.GOMAXPROCS(0)),
 	}
+	admit.private.logger = o.Logger
 	audits := &auditor{log: o.Audit, revision: m.Store.Revision}
 	redirects := &redirector{member: liveMember{m}, meter: o.Meter, noRedirects: o.NoRedirects || !m.Redirects.Enabled()}
 	leader := &leaderGuard{leaderless: m.LeaderTracker.Leaderless, election: m.Config.Raft.ElectionTimeout, moves: redirects.moves}
