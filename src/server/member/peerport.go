@@ -1,7 +1,6 @@
 package member
 
 import (
-	"io"
 	"net/http"
 	"sync/atomic"
 
@@ -50,7 +49,5 @@ func (m *Member) PeerHandler() http.Handler {
 	mux.Handle("/", server.Handler())
 	mux.Handle(http.MethodPost+" "+repair.PathPrefix, m.donor)
 	mux.HandleFunc(http.MethodPost+" "+compare.RecheckPath, m.Arbiter.ServeRecheck)
-	// Release 0.5.0 asks for checksums of log entries before it repairs outvoted data. It accepts that there are none.
-	mux.HandleFunc(http.MethodPost+" /quoin/entries", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "{}\n") })
 	return m.Readiness.Observe(mux)
 }
