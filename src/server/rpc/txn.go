@@ -54,14 +54,14 @@ func (s *kvServer) readTxn(ctx context.Context, hold *budget.Hold, r *pb.TxnRequ
 	// Each step evaluates the comparisons again, so that no revision stays pinned while the read waits.
 	read, reply := s.newRead(ctx, hold), new(outlinedReply)
 	err = read.do(func(state *apply.State) (mvcc.Cost, error) {
-		_, reads, err := state.ReadTxnDeferring(ctx, r, read)
+		_, reads, err := state.ReadTxn(ctx, r, read)
 		if err != nil {
 			return mvcc.Cost{}, err
 		}
 		defer reads.Release()
 		return reads.Measure(ctx, state, read, hold.MaxBytes())
 	}, func(state *apply.State) error {
-		outline, reads, err := state.ReadTxnDeferring(ctx, r, read)
+		outline, reads, err := state.ReadTxn(ctx, r, read)
 		if err != nil {
 			return err
 		}

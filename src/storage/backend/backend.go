@@ -18,10 +18,10 @@ import (
 
 // Defaults of Options; the first two are etcd's.
 const (
-	DefaultBatchInterval = 100 * time.Millisecond
-	DefaultBatchLimit    = 10_000
-	DefaultPendingBytes  = 64 << 20
-	DefaultMmapBytes     = 256 << 30
+	defaultBatchInterval = 100 * time.Millisecond
+	defaultBatchLimit    = 10_000
+	defaultPendingBytes  = 64 << 20
+	defaultMmapBytes     = 256 << 30
 )
 
 // rowOverheadBytes is the memory that a row in the table takes in addition to its key and value.
@@ -170,13 +170,13 @@ type deferredOp struct {
 // Open opens or creates the file and starts the flusher.
 func Open(o Options) (*Backend, error) {
 	if o.BatchInterval <= 0 {
-		o.BatchInterval = DefaultBatchInterval
+		o.BatchInterval = defaultBatchInterval
 	}
 	if o.BatchLimit <= 0 {
-		o.BatchLimit = DefaultBatchLimit
+		o.BatchLimit = defaultBatchLimit
 	}
 	if o.PendingBytes <= 0 {
-		o.PendingBytes = DefaultPendingBytes
+		o.PendingBytes = defaultPendingBytes
 	}
 	o = o.withFileDefaults()
 	if o.Logger == nil {

@@ -48,8 +48,8 @@ fatal: a crash could leave either file, and the next batch can go to only one of
 */
 
 // Defragment returns the free pages of the file to the file system while reads and writes continue. It returns the file size before
-// and after. Errors: ErrDefragmenting, ErrClosed, ErrReadOnly, context errors and I/O errors. On error the file is unchanged,
-// unless the directory sync after the rename failed. In that case the file has been replaced and the backend has failed.
+// and after. It fails if the backend is closed, read-only or already defragmenting, and on context and I/O errors. The file is then
+// unchanged, unless the directory sync after the rename failed. In that case the file has been replaced and the backend has failed.
 func (b *Backend) Defragment(ctx context.Context) (before, after FileSize, err error) {
 	began := time.Now()
 	ended, err := b.beginDefragmentation()
@@ -81,13 +81,13 @@ func (b *Backend) beginDefragmentation() (ended chan struct{}, err error) {
 	defer b.mu.Unlock()
 	switch {
 	case b.o.ReadOnly:
-		return nil, ErrReadOnly
+		return nil, errReadOnly
 	case b.closed:
 		return nil, ErrClosed
 	case b.err != nil:
 		return nil, b.err
 	case b.defragmented != nil:
-		return nil, ErrDefragmenting
+		return nil, errDefragmenting
 	}
 	b.defragmented = make(chan struct{})
 	return b.defragmented, nil

@@ -222,7 +222,7 @@ func TestTwoDefragmentations(t *testing.T) {
 	}()
 	<-copying
 	_, _, err := b.Defragment(t.Context())
-	w.Expect(err).To(gomega.MatchError(ErrDefragmenting))
+	w.Expect(err).To(gomega.MatchError(errDefragmenting))
 	close(proceed)
 	w.Expect(<-first).To(gomega.Succeed())
 }
@@ -270,7 +270,7 @@ func TestFailedDefragmentation(t *testing.T) {
 			check(t, b.Flush())
 			_, _, again := b.Defragment(t.Context())
 			w.Expect(again).To(gomega.HaveOccurred())
-			w.Expect(again).NotTo(gomega.MatchError(ErrDefragmenting))
+			w.Expect(again).NotTo(gomega.MatchError(errDefragmenting))
 			check(t, b.Close())
 		})
 	}

@@ -18,10 +18,10 @@ var (
 	ErrByteOrder = boltfile.ErrByteOrder
 	// ErrClosed is returned by operations on a closed backend.
 	ErrClosed = errors.New("backend: closed")
-	// ErrDefragmenting means that another defragmentation is already running.
-	ErrDefragmenting = errors.New("defragmentation is already in progress; wait for it to finish")
-	// ErrReadOnly is returned by Flush of a backend that was opened for reading only.
-	ErrReadOnly = errors.New("backend: opened read-only")
+	// errDefragmenting means that another defragmentation is already running.
+	errDefragmenting = errors.New("defragmentation is already in progress; wait for it to finish")
+	// errReadOnly is returned by Flush of a backend that was opened for reading only.
+	errReadOnly = errors.New("backend: opened read-only")
 )
 
 // RestoreAdvice says how to replace a member whose files are damaged.

@@ -34,7 +34,7 @@ func TestReadOnlyBackendRefusesChanges(t *testing.T) {
 	b := open(t, Options{Path: writer.o.Path, ReadOnly: true})
 	g.Expect(func() { b.Commit(Applied{Index: 1}) }).To(PanicWith(ContainSubstring("read-only")))
 	_, _, err := b.Defragment(t.Context())
-	g.Expect(err).To(MatchError(ErrReadOnly))
+	g.Expect(err).To(MatchError(errReadOnly))
 }
 
 func TestReadOnlyBackendWritesNoFile(t *testing.T) {
@@ -43,7 +43,7 @@ func TestReadOnlyBackendWritesNoFile(t *testing.T) {
 		o.ReadOnly, o.LocateDamage = true, true
 		b := open(t, o)
 		b.PutLater(Meta, []byte("k"), nil)
-		g.Expect(b.Flush()).To(MatchError(ErrReadOnly))
+		g.Expect(b.Flush()).To(MatchError(errReadOnly))
 		g.Expect(b.Hash(nil)).Error().To(Succeed(), "reading needs no flush")
 		g.Expect(files(t, filepath.Dir(o.Path))).To(ConsistOf("db"))
 	})

@@ -32,7 +32,7 @@ const minMmapBytes = 64 << 20
 // withFileDefaults fills in the defaults of the options that are needed to open a file.
 func (o Options) withFileDefaults() Options {
 	if o.MmapBytes == 0 {
-		o.MmapBytes = DefaultMmapBytes
+		o.MmapBytes = defaultMmapBytes
 	}
 	if o.LockWait <= 0 {
 		o.LockWait = defaultLockWait

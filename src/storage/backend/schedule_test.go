@@ -105,13 +105,13 @@ func TestFirstFlushFollowsTheOptions(t *testing.T) {
 		change func(*Backend)
 		want   time.Duration
 	}{
-		"default interval":   {Options{}, rows(1), DefaultBatchInterval},
+		"default interval":   {Options{}, rows(1), defaultBatchInterval},
 		"own interval":       {Options{BatchInterval: time.Second}, rows(1), time.Second},
-		"below the limit":    {Options{BatchLimit: 3}, rows(1, 1), DefaultBatchInterval},
+		"below the limit":    {Options{BatchLimit: 3}, rows(1, 1), defaultBatchInterval},
 		"at the limit":       {Options{BatchLimit: 3}, rows(1, 1, 1), 0},
-		"below half":         {Options{PendingBytes: 2000}, lease(999), DefaultBatchInterval},
+		"below half":         {Options{PendingBytes: 2000}, lease(999), defaultBatchInterval},
 		"half of the table":  {Options{PendingBytes: 2000}, lease(1000), 0},
-		"deferred operation": {Options{}, func(b *Backend) { b.PutLater(Meta, []byte("k"), nil) }, DefaultBatchInterval},
+		"deferred operation": {Options{}, func(b *Backend) { b.PutLater(Meta, []byte("k"), nil) }, defaultBatchInterval},
 		"caller waits": {Options{}, func(b *Backend) {
 			addRows(b, 1)
 			synctest.Wait()
@@ -119,9 +119,9 @@ func TestFirstFlushFollowsTheOptions(t *testing.T) {
 		}, 0},
 		"second change": {Options{}, func(b *Backend) {
 			lease(1000)(b)
-			time.Sleep(DefaultBatchInterval / 2)
+			time.Sleep(defaultBatchInterval / 2)
 			addRows(b, 1)
-		}, DefaultBatchInterval},
+		}, defaultBatchInterval},
 	} {
 		runBubble(t, name, func(t *testing.T, g *WithT, o Options) {
 			c.o.Path, c.o.NoSync = o.Path, true

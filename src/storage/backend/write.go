@@ -192,7 +192,7 @@ func (b *Backend) await(commits, deferredSeq uint64) error {
 		case b.err != nil:
 			return b.err
 		case b.o.ReadOnly:
-			return ErrReadOnly
+			return errReadOnly
 		case b.closed:
 			return ErrClosed
 		}

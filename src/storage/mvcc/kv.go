@@ -136,5 +136,5 @@ func mustParse(raw []byte) (kv keyValue) {
 // Value returns the value of an encoded key-value.
 func Value(raw []byte) []byte { kv := mustParse(raw); return kv.value }
 
-// LeaseID returns the lease of an encoded key-value; 0 = none.
-func LeaseID(raw []byte) int64 { kv := mustParse(raw); return kv.lease }
+// leaseID returns the lease of an encoded key-value; 0 = none.
+func leaseID(raw []byte) int64 { kv := mustParse(raw); return kv.lease }

@@ -45,7 +45,7 @@ func TestLoadYieldsTheStoreThatWroteTheFile(t *testing.T) {
 	for _, c := range [][2]int{{0, 1}, {2, 10}, {40, 10}, {300, 100}, {4000, 3000}} {
 		g, attached := NewWithT(t), newTracker()
 		path, want, leases := randomFile(t, c[0], c[1])
-		loaded, err := Load(path)
+		loaded, err := Load(path, nil)
 		check(t, err)
 		check(t, os.Rename(path, path+"2"))
 		b, err := backend.Open(backend.Options{Path: path + "2", NoSync: true, Verified: loaded.File})
@@ -81,7 +81,7 @@ func TestLoadReportsDamageLikeVerify(t *testing.T) {
 		}
 		_, err = f.WriteAt([]byte{data[at] ^ 1<<rng.IntN(8)}, int64(at))
 		check(t, err)
-		_, got := Load(path)
+		_, got := Load(path, nil)
 		want := backend.Verify(path)
 		if want != nil {
 			found++
@@ -95,11 +95,11 @@ func TestLoadReportsDamageLikeVerify(t *testing.T) {
 func TestRunningHashOfALoadedStore(t *testing.T) {
 	g := NewWithT(t)
 	path, _, _ := randomFile(t, 40, 10)
-	loaded, err := Load(path)
+	loaded, err := Load(path, nil)
 	check(t, err)
 	s, _ := newStore(t, path, Options{Loaded: loaded})
 	want, err := s.HashKV(0)
 	check(t, err)
 	g.Expect(s.RunningHashKV(0)).To(Equal(want))
-	g.Expect(Load(path + ".missing")).Error().To(MatchError(os.ErrNotExist))
+	g.Expect(Load(path+".missing", nil)).Error().To(MatchError(os.ErrNotExist))
 }

@@ -449,7 +449,7 @@ func (r *rangeReader) encoded(e *entry) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		kv.lease = LeaseID(raw)
+		kv.lease = leaseID(raw)
 	}
 	if r.txn != nil && !r.o.Transient {
 		r.scratch = nil // what a transaction emits stays valid until its end

@@ -189,8 +189,8 @@ func TestOnlyOperationsThatNeedADamagedRowFail(t *testing.T) {
 
 	txn = s.Begin()
 	defer txn.End()
-	e, _ := txn.Get([]byte("a"))
-	g.Expect(txn.LeaseOf(e)).To(BeZero())
+	_, found := txn.Get([]byte("a"))
+	g.Expect(found).To(BeTrue())
 	g.Expect(txn.DeleteRange([]byte("a"), nil)).To(BeEquivalentTo(1))
 }
 

@@ -30,11 +30,8 @@ type Loaded struct {
 }
 
 // Load verifies a file that no process is writing, and indexes its rows in the same pass. It changes nothing, and leaves no file
-// open. Errors: those of backend.Open and of Open.
-func Load(path string) (*Loaded, error) { return LoadTask(path, nil) }
-
-// LoadTask is Load as one of tasks.
-func LoadTask(path string, tasks *meter.Tasks) (*Loaded, error) {
+// open. It reports its progress to tasks, which may be nil. Errors: those of backend.Open and of Open.
+func Load(path string, tasks *meter.Tasks) (*Loaded, error) {
 	var rows *restorer
 	var sizeBytes int64
 	if info, err := os.Stat(path); err == nil { // otherwise VerifyKeys reports the error

@@ -49,7 +49,7 @@ func TestRowsThatNoStoreWrites(t *testing.T) {
 				return nil
 			}))
 			check(t, db.Close())
-			if _, err := Load(path); damage.As(err) == nil {
+			if _, err := Load(path, nil); damage.As(err) == nil {
 				t.Fatalf("Load: unclear or no error: %v", err)
 			}
 			b, err := backend.Open(backend.Options{Path: path})

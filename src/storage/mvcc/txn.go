@@ -157,16 +157,8 @@ func publicEntry(e entry) Entry {
 	return Entry{Key: e.key, Create: e.create, Mod: e.mod, Version: e.version, e: e}
 }
 
-// Raw returns the encoded mvccpb.KeyValue of an entry, valid until End. Value and LeaseID extract its fields.
+// Raw returns the encoded mvccpb.KeyValue of an entry, valid until End. Value extracts its value.
 func (t *Txn) Raw(e Entry) []byte { return t.row(&e.e) }
-
-// LeaseOf returns the lease of an entry, 0 for none; it reads the row only if there is one.
-func (t *Txn) LeaseOf(e Entry) int64 {
-	if !e.e.leased {
-		return 0
-	}
-	return LeaseID(t.row(&e.e))
-}
 
 // Each calls fn for the keys of [key, end) as of now, in order, until it returns false. fn must not change the store.
 func (t *Txn) Each(key, end []byte, fn func(Entry) bool) {
@@ -224,7 +216,7 @@ func (t *Txn) DeleteRange(key, end []byte) int64 {
 		e := &victims[i]
 		old := int64(0)
 		if e.leased {
-			old = LeaseID(t.row(e))
+			old = leaseID(t.row(e))
 		}
 		rev := t.next()
 		if !t.s.index.Tombstone(e.key, rev) {
@@ -261,7 +253,7 @@ func (t *Txn) leaseOf(key []byte) int64 {
 		return 0
 	}
 	e := newEntry(key, m)
-	return LeaseID(t.row(&e))
+	return leaseID(t.row(&e))
 }
 
 func (t *Txn) moveLease(from, to int64, key []byte) {

@@ -28,7 +28,7 @@ var LineageFiles = [...]string{"lineage.0", "lineage.1"}
 func Create(dir string, metadata []byte, o Options) (*WAL, error) {
 	o = o.withDefaults()
 	if Exists(dir, o.FS) {
-		return nil, fmt.Errorf("%w: %s", ErrExists, dir)
+		return nil, fmt.Errorf("%w: %s", errExists, dir)
 	}
 	if err := prepareDir(dir, o.FS); err != nil {
 		return nil, fmt.Errorf("wal: create %s: %w", dir, err)

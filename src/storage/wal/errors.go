@@ -12,12 +12,12 @@ import (
 var (
 	// ErrNotFound reports a directory without segments.
 	ErrNotFound = errors.New("wal: no segments")
-	// ErrExists reports that Create would overwrite a log.
-	ErrExists = errors.New("wal: a WAL already exists")
+	// errExists reports that Create would overwrite a log.
+	errExists = errors.New("wal: a WAL already exists")
 	// ErrMarkNotFound reports that the log has no snapshot record for the mark to read from.
 	ErrMarkNotFound = errors.New("wal: no snapshot record for this snapshot")
-	// ErrNoConfState reports a snapshot mark without the membership it covers.
-	ErrNoConfState = errors.New("wal: a snapshot record needs the membership (conf state)")
+	// errNoConfState reports a snapshot mark without the membership it covers.
+	errNoConfState = errors.New("wal: a snapshot record needs the membership (conf state)")
 	// ErrClosed reports the use of a closed WAL.
 	ErrClosed = errors.New("wal: closed")
 	// ErrMissingSegment reports a hole in the sequence of segments.

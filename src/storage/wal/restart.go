@@ -8,7 +8,7 @@ import "fmt"
 // the log has grown that far. That is right only for a snapshot of the same history. Errors are those of Cut.
 func (w *WAL) Restart(m Mark) error {
 	if m.ConfState == nil {
-		return ErrNoConfState
+		return errNoConfState
 	}
 	data, err := m.marshal()
 	if err != nil {

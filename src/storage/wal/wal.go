@@ -162,7 +162,7 @@ func (w *WAL) noteSynced() {
 // log's commit index has reached m.Index. m.ConfState is required.
 func (w *WAL) AppendSnapshot(m Mark) error {
 	if m.Index > 0 && m.ConfState == nil {
-		return ErrNoConfState
+		return errNoConfState
 	}
 	data, err := m.marshal()
 	if err != nil {

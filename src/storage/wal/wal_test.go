@@ -61,7 +61,7 @@ func TestReopenAppend(t *testing.T) {
 	w := create(t, mem, Options{Meter: m})
 	g.Expect(Exists("/member/wal", mem)).To(BeTrue())
 	_, err := Create("/member/wal", nil, Options{FS: mem})
-	g.Expect(err).To(MatchError(ErrExists))
+	g.Expect(err).To(MatchError(errExists))
 	_, _, err = Open("/member/wal", Mark{}, Options{FS: mem})
 	g.Expect(err).To(MatchError(vfs.ErrLocked))
 
@@ -132,7 +132,7 @@ func TestMarks(t *testing.T) {
 	g := NewWithT(t)
 	mem := vfstest.NewMem()
 	w := create(t, mem, Options{SegmentBytes: 300})
-	g.Expect(w.AppendSnapshot(Mark{Index: 3, Term: 1})).To(MatchError(ErrNoConfState))
+	g.Expect(w.AppendSnapshot(Mark{Index: 3, Term: 1})).To(MatchError(errNoConfState))
 	for i := uint64(1); i <= 20; i++ {
 		must(t, w.Append(state(1, 1, i), entries(i, i, 1)), w.Sync())
 		if i%5 == 0 {

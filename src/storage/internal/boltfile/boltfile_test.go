@@ -3,6 +3,7 @@ package boltfile
 import (
 	"bytes"
 	"encoding/binary"
+	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -52,7 +53,7 @@ func verifyFile(t testing.TB, f *os.File) *State {
 	t.Helper()
 	info, err := f.Stat()
 	check(t, err)
-	s, err := Verify(f, info.Size(), nil)
+	s, err := verifyAll(f, info.Size(), nil)
 	check(t, err)
 	return s
 }
@@ -143,4 +144,13 @@ func randomBit(r *rand.Rand, s *State) (page uint64, bit int64) {
 		page = r.Uint64N(s.high)
 	}
 	return page, 8*s.offset(page) + r.Int64N([]int64{8 * 64, 8 * s.offset(1)}[r.IntN(2)])
+}
+
+// verifyAll runs a Pass that reads no rows.
+func verifyAll(f io.ReaderAt, size int64, table io.ReaderAt) (*State, error) {
+	p, err := NewPass(f, size, table)
+	if err != nil {
+		return nil, err
+	}
+	return p.Finish()
 }

@@ -12,7 +12,11 @@ import (
 // passWorkers does not depend on the CPUs, because a disk needs several reads in flight.
 const passWorkers = 8
 
-// A Pass is Verify in steps, so that the caller gets the rows from the same reads. NewPass checks the upper branches and divides the
+// A Pass reads every page that the latest transaction of a file uses. It checks them against the seal, if there is one. It also checks
+// all that bbolt needs in order to read the file without a panic or a memory fault: the ID, type, extent, elements and key order of
+// each page.
+//
+// It has steps, so that the caller gets the rows from the same reads. NewPass checks the upper branches and divides the
 // rest into parts. The caller scans any of those, and Finish checks the others and the seal.
 type Pass struct {
 	file         io.ReaderAt
@@ -127,7 +131,7 @@ func (s Scanner) Scan(part *Part, fn func(key, value []byte) error) (err error) 
 	return cmp.Or(part.err, err)
 }
 
-// Finish returns what Verify does. All scans must have returned.
+// Finish returns the verified state. All scans must have returned.
 func (p *Pass) Finish() (*State, error) {
 	if err := p.checkRest(); err != nil {
 		return nil, err

@@ -131,7 +131,7 @@ func (f File) Split(b Bucket) ([]Bucket, error) {
 // spanPages is the most pages that a reader fetches with one read, unless a single leaf is larger.
 const spanPages = 32
 
-// A reader holds the buffers of one scan. It trusts the structure of a page that matches its checksum: Verify has checked that page,
+// A reader holds the buffers of one scan. It trusts the structure of a page that matches its checksum: a Pass has checked that page,
 // or bbolt has written it since.
 type reader struct {
 	File

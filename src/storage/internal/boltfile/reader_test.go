@@ -175,7 +175,7 @@ func TestCopyIsSealed(t *testing.T) {
 	image := make([]byte, f.Size())
 	_, err := f.ReadAt(image, 0)
 	check(t, err)
-	if s, err := Verify(bytes.NewReader(image), f.Size(), nil); err != nil || !s.sealed || s.digest != f.digest || s.txid != f.txid {
+	if s, err := verifyAll(bytes.NewReader(image), f.Size(), nil); err != nil || !s.sealed || s.digest != f.digest || s.txid != f.txid {
 		t.Fatalf("the copy is not the same transaction: %v", err)
 	}
 	check(t, iotest.TestReader(io.NewSectionReader(f, 0, 3*f.offset(1)), image[:3*f.offset(1)]))

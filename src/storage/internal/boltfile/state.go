@@ -56,7 +56,7 @@ func (s *State) PageBytes() int { return int(s.pageSize) }
 // Size returns the length of the data in bytes, including free pages.
 func (s *State) Size() int64 { return s.offset(s.high) }
 
-// Sealed reports whether Verify found a seal. Without one, the checksums describe whatever it found, and the next transaction seals that.
+// Sealed reports whether the Pass found a seal. Without one, the checksums describe whatever it found, and the next transaction seals that.
 func (s *State) Sealed() bool { return s.sealed }
 
 func (s *State) offset(id uint64) int64 { return int64(id) * int64(s.pageSize) }

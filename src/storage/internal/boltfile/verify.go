@@ -7,18 +7,7 @@ import (
 	"sync/atomic"
 )
 
-// Verify reads every page that the latest transaction of a file uses. It checks them against the seal, if there is one. It also checks
-// all that bbolt needs in order to read the file without a panic or a memory fault: the ID, type, extent, elements and key order of
-// each page. table may be nil.
-func Verify(f io.ReaderAt, size int64, table io.ReaderAt) (*State, error) {
-	p, err := NewPass(f, size, table)
-	if err != nil {
-		return nil, err
-	}
-	return p.Finish()
-}
-
-// Peek is like Verify, but follows only the last child of each branch in one bucket, and so cannot check the seal. The State serves
+// Peek is like a Pass, but follows only the last child of each branch in one bucket, and so cannot check the seal. The State serves
 // only to read the pages that Peek has visited.
 func Peek(f io.ReaderAt, size int64, bucket string) (*State, error) {
 	p, err := newPass(f, size, nil, bucket)

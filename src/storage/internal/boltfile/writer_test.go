@@ -34,7 +34,7 @@ func sealedFile(t *testing.T) (data, table []byte, s *State, last uint64) {
 }
 
 func verifyBytes(data, table []byte) (*State, error) {
-	return Verify(bytes.NewReader(data), int64(len(data)), bytes.NewReader(table))
+	return verifyAll(bytes.NewReader(data), int64(len(data)), bytes.NewReader(table))
 }
 
 func writeFile(t *testing.T, path string, data []byte) string {

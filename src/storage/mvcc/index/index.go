@@ -98,21 +98,6 @@ func (x *Index) Tombstone(key []byte, mod Rev) bool {
 	return true
 }
 
-// Restore adds a revision read back from storage, where create and version are known. Rows arrive in ascending order of
-// revision; it panics when one is not newer than every revision the key has.
-func (x *Index) Restore(key []byte, m Meta) {
-	if m.Tombstone {
-		m = Meta{Mod: m.Mod, Tombstone: true}
-	}
-	var p path
-	l, pos, found := x.locate(key, &p)
-	if !found {
-		x.insert(&p, pos, key, m)
-		return
-	}
-	x.replace(&p, l, pos, x.arena.record(l.entries[pos].ref()), m)
-}
-
 // update makes m the newest revision of a record. It moves the previous one to the history and returns it.
 func (x *Index) update(r record, m Meta) Meta {
 	was := r.meta()

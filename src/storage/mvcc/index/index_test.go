@@ -151,7 +151,6 @@ func TestRevisionsOnlyGrow(t *testing.T) {
 	for name, change := range map[string]func(*Index){
 		"put":       func(x *Index) { x.Put(key, Rev{Main: 5, Sub: 1}, false) },
 		"tombstone": func(x *Index) { x.Tombstone(key, Rev{Main: 4, Sub: 9}) },
-		"restore":   func(x *Index) { x.Restore(key, Meta{Mod: Rev{Main: 5}}) },
 	} {
 		x := New()
 		x.Put(key, Rev{Main: 5, Sub: 1}, false)
@@ -244,7 +243,7 @@ func TestCompactStopsAtItsLimit(t *testing.T) {
 func TestRestoredTombstoneIsNoKey(t *testing.T) {
 	key, stored := []byte("key"), Meta{Mod: Rev{Main: 5}, Version: 3, Tombstone: true, Leased: true}
 	restored, l := New(), NewLoader(1, 1)
-	restored.Restore(key, stored)
+	restored.restore(key, stored)
 	b := l.NewBatch()
 	b.Add(key, stored, 1)
 	l.Load(b)

@@ -8,9 +8,9 @@ import (
 	"slices"
 )
 
-// A Loader builds an index from stored revisions. The result answers like one that Restore has built, but Restore searches the
-// tree for every revision, and in a large tree each step of a search waits for a cache miss. A Loader finds keys in a hash table
-// instead, where the misses of many keys overlap. At the end it sorts the keys and builds the tree bottom-up.
+// A Loader builds an index from stored revisions. Inserting them one at a time would search the tree for every revision, and in a
+// large tree each step of a search waits for a cache miss. A Loader finds keys in a hash table instead, where the misses of many
+// keys overlap. At the end it sorts the keys and builds the tree bottom-up.
 //
 // Besides the index it needs about 20 bytes per key. If keys repeat only late, it may need as much per revision.
 type Loader struct {

@@ -34,7 +34,7 @@ func compareLoader(t *testing.T, rng *rand.Rand, rows int64, newKey func() []byt
 		key, lease := newKey(), rng.Int64N(3)
 		m := Meta{Mod: Rev{Main: rev}, Create: Rev{Main: 1}, Version: rev, Tombstone: rng.IntN(5) == 0, Leased: lease != 0}
 		keys = append(keys, key)
-		want.Restore(key, m)
+		want.restore(key, m)
 		if delete(leases, string(key)); m.Leased && !m.Tombstone {
 			leases[string(key)] = lease
 		}
@@ -61,4 +61,19 @@ func compareLoader(t *testing.T, rng *rand.Rand, rows int64, newKey func() []byt
 			t.Fatalf("%d rows: Get(%q, %d) = %+v, want %+v", rows, keys[i], i+1, g, w)
 		}
 	}
+}
+
+// restore is the reference for Loader. It adds a stored revision, where create and version are known. Rows arrive in ascending order of
+// revision; it panics when one is not newer than every revision the key has.
+func (x *Index) restore(key []byte, m Meta) {
+	if m.Tombstone {
+		m = Meta{Mod: m.Mod, Tombstone: true}
+	}
+	var p path
+	l, pos, found := x.locate(key, &p)
+	if !found {
+		x.insert(&p, pos, key, m)
+		return
+	}
+	x.replace(&p, l, pos, x.arena.record(l.entries[pos].ref()), m)
 }

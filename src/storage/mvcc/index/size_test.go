@@ -41,7 +41,7 @@ func TestVersionsAndSizesDoNotOverlap(t *testing.T) {
 		return Meta{Mod: Rev{Main: 2 + n}, Create: Rev{Main: 1}, Version: version, Leased: n%2 == 0, RowBytes: 1 << (n % 31)}
 	}
 	for version := int64(first); version <= MaxVersion; version++ {
-		x.Restore(key, meta(version))
+		x.restore(key, meta(version))
 	}
 	for _, n := range []int64{0, 30, oldRevMaxStep, oldRevMaxStep + 1, oldRevMaxStep + 2, 3*oldRevMaxStep - 1, 3 * oldRevMaxStep} {
 		if got, _ := x.Get(key, 2+n); got != meta(first+n) {

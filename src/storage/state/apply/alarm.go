@@ -93,8 +93,8 @@ func (s *Alarms) Activate(m *pb.AlarmMember) {
 	schema.PutAlarm(s.rows, m)
 }
 
-// Deactivate clears an alarm and reports whether it was active.
-func (s *Alarms) Deactivate(m *pb.AlarmMember) bool {
+// deactivate clears an alarm and reports whether it was active.
+func (s *Alarms) deactivate(m *pb.AlarmMember) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	k := key{m.MemberID, m.Alarm}

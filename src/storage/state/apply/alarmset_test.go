@@ -34,7 +34,7 @@ func TestAlarmsAreASet(t *testing.T) {
 	s, _ := newSet(t)
 	w.Expect(s.Empty()).To(BeTrue())
 	w.Expect(s.List(pb.AlarmType_NONE)).To(BeEmpty())
-	w.Expect(s.Deactivate(member(1, pb.AlarmType_NOSPACE))).To(BeFalse())
+	w.Expect(s.deactivate(member(1, pb.AlarmType_NOSPACE))).To(BeFalse())
 	for range 2 {
 		s.Activate(member(2, pb.AlarmType_NOSPACE))
 		s.Activate(member(1, pb.AlarmType_CORRUPT))
@@ -47,11 +47,11 @@ func TestAlarmsAreASet(t *testing.T) {
 		HaveField("String()", member(2, pb.AlarmType_NOSPACE).String()),
 	), "by member, then type")
 	w.Expect(s.List(pb.AlarmType_CORRUPT)).To(HaveLen(1))
-	w.Expect(s.Deactivate(member(1, pb.AlarmType_NOSPACE))).To(BeTrue())
+	w.Expect(s.deactivate(member(1, pb.AlarmType_NOSPACE))).To(BeTrue())
 	w.Expect(s.Active(pb.AlarmType_NOSPACE)).To(BeTrue(), "another member's stands")
 	w.Expect(s.Raised(1, pb.AlarmType_NOSPACE)).To(BeFalse())
 	w.Expect(s.Raised(2, pb.AlarmType_NOSPACE)).To(BeTrue())
-	w.Expect(s.Deactivate(member(2, pb.AlarmType_NOSPACE))).To(BeTrue())
+	w.Expect(s.deactivate(member(2, pb.AlarmType_NOSPACE))).To(BeTrue())
 	w.Expect(s.Active(pb.AlarmType_NOSPACE)).To(BeFalse())
 	w.Expect(s.Active(pb.AlarmType_CORRUPT)).To(BeTrue())
 }
@@ -62,7 +62,7 @@ func TestAlarmsAreLoadedAsTheyWere(t *testing.T) {
 	s.Activate(member(1<<63, pb.AlarmType_CORRUPT))
 	s.Activate(member(2, pb.AlarmType_NOSPACE))
 	s.Activate(member(3, pb.AlarmType_NOSPACE))
-	s.Deactivate(member(3, pb.AlarmType_NOSPACE))
+	s.deactivate(member(3, pb.AlarmType_NOSPACE))
 	b.Commit(backend.Applied{Index: 1, Term: 1})
 	view := b.View()
 	defer view.Close()
@@ -84,7 +84,7 @@ func TestAlarmsMayBeReadWhileTheyChange(t *testing.T) {
 	}
 	for id := range uint64(200) {
 		s.Activate(member(id, pb.AlarmType_NOSPACE))
-		s.Deactivate(member(id/2, pb.AlarmType_NOSPACE))
+		s.deactivate(member(id/2, pb.AlarmType_NOSPACE))
 	}
 	all.Wait()
 }

@@ -182,7 +182,7 @@ func (s *State) alarm(r *pb.AlarmRequest) *pb.AlarmResponse {
 			response.Alarms = []*pb.AlarmMember{m}
 		}
 	case pb.AlarmRequest_DEACTIVATE:
-		if s.Alarms.Deactivate(m) {
+		if s.Alarms.deactivate(m) {
 			response.Alarms = []*pb.AlarmMember{m}
 		}
 	}

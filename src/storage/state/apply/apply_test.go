@@ -91,5 +91,5 @@ func TestUndecodableRowStopsTheMember(t *testing.T) {
 		w.Expect(damage.As(m.Apply(entry(request), 1, true).Err)).NotTo(BeNil(), name)
 		w.Expect(m.KV.Revision()).To(BeEquivalentTo(2), name)
 	}
-	w.Expect(damaged().ReadTxn(t.Context(), txn(op(get("a", 0))))).Error().To(MatchError(ContainSubstring("proto")))
+	w.Expect(damaged().readWhole(t.Context(), txn(op(get("a", 0))))).Error().To(MatchError(ContainSubstring("proto")))
 }

@@ -130,7 +130,7 @@ func TestCompare(t *testing.T) {
 			w := NewWithT(t)
 			r := must[pb.TxnResponse](t, m, entry(&pb.TxnRequest{Compare: []*pb.Compare{c.compare}}))
 			w.Expect(r.Succeeded).To(Equal(c.want), "through the log")
-			read, err := m.ReadTxn(t.Context(), &pb.TxnRequest{Compare: []*pb.Compare{c.compare}})
+			read, err := m.readWhole(t.Context(), &pb.TxnRequest{Compare: []*pb.Compare{c.compare}})
 			w.Expect(err).NotTo(HaveOccurred())
 			w.Expect(read.Succeeded).To(Equal(c.want), "without the log")
 			w.Expect(m.KV.Revision()).To(BeEquivalentTo(4), "a comparison changes nothing")

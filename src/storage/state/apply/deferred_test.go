@@ -199,7 +199,7 @@ func TestDeferredReadsKeepToTheirLimits(t *testing.T) {
 	w, m := NewWithT(t), newMachine(t)
 	m.putAll(t, "a", "1")
 	one := m.cost(t, "a").Bytes
-	_, reads, err := m.ReadTxnDeferring(t.Context(), txn(op(everything()), op(everything()), op(everything())), nil)
+	_, reads, err := m.ReadTxn(t.Context(), txn(op(everything()), op(everything()), op(everything())), nil)
 	w.Expect(err).NotTo(HaveOccurred())
 	defer reads.Release()
 	for maxBytes, measured := range map[int64]int64{one - 1: 1, one: 2, math.MaxInt64: 3} {

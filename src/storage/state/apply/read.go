@@ -33,25 +33,9 @@ func OnlySerializable(r *pb.TxnRequest) bool {
 	return len(r.Success)+len(r.Failure) > 0
 }
 
-// ReadTxn serves a transaction for which OnlyReads is true. The whole transaction sees one revision.
-func (s *State) ReadTxn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
-	response, reads, err := s.ReadTxnDeferring(ctx, r, nil)
-	if err != nil {
-		return nil, err
-	}
-	defer reads.Release()
-	for i := range reads.List {
-		read := &reads.List[i]
-		if err := read.Run(ctx, s, nil, appendTo(&read.Response.(*pb.RangeResponse).Kvs)); err != nil {
-			return nil, err
-		}
-	}
-	return response, nil
-}
-
-// ReadTxnDeferring is like ReadTxn, but evaluates only the comparisons, within the bounds of limiter, which may be nil. It defers
-// all ranges. Unless it fails, the caller must release them.
-func (s *State) ReadTxnDeferring(ctx context.Context, r *pb.TxnRequest, limiter mvcc.Limiter) (*pb.TxnResponse, *Reads, error) {
+// ReadTxn serves a transaction for which OnlyReads is true. The whole transaction sees one revision. It evaluates only the comparisons,
+// within the bounds of limiter, which may be nil, and defers all ranges. Unless it fails, the caller must release them.
+func (s *State) ReadTxn(ctx context.Context, r *pb.TxnRequest, limiter mvcc.Limiter) (*pb.TxnResponse, *Reads, error) {
 	pin := s.KV.Pin()
 	reads := &Reads{pins: []*mvcc.Pin{pin}}
 	succeeded, err := allHold(ctx, pin, limiter, r.Compare)

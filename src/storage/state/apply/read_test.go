@@ -58,7 +58,7 @@ func TestReadTxnAnswersLikeTheLog(t *testing.T) {
 		t.Run(fmt.Sprint(request), func(t *testing.T) {
 			w := NewWithT(t)
 			logged := m.Apply(entry(request), m.index+1, true)
-			read, err := m.ReadTxn(t.Context(), request)
+			read, err := m.readWhole(t.Context(), request)
 			if logged.Err != nil {
 				w.Expect(err).To(MatchError(logged.Err))
 				return
@@ -91,7 +91,7 @@ func TestReadTxnSeesOneRevision(t *testing.T) {
 				for range reads {
 					request := txn(op(get("a", 0)), op(&pb.RangeRequest{Key: []byte("a"), RangeEnd: []byte("c")}), op(get("b", 0)))
 					request.Compare = []*pb.Compare{compare("a", "c", gt, version(0))}
-					r, err := m.ReadTxn(context.Background(), request)
+					r, err := m.readWhole(context.Background(), request)
 					if err != nil {
 						return err
 					}
@@ -148,7 +148,7 @@ func TestReadTxnSurvivesTheCompactionOfItsRevision(t *testing.T) {
 	request := txn(op(&pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l"), Limit: 1500}), op(get("z", 0)))
 	revision := m.KV.Revision()
 	var compaction Result
-	r, err := m.ReadTxn(meddler{t.Context(), func() {
+	r, err := m.readWhole(meddler{t.Context(), func() {
 		m.putAll(t, "z", "2", "z", "3")
 		compaction = m.apply(entry(&pb.CompactionRequest{Revision: m.KV.Revision()}))
 	}}, request)
@@ -162,7 +162,23 @@ func TestReadTxnSurvivesTheCompactionOfItsRevision(t *testing.T) {
 func TestFailedReadTxnDoesNotHoldBackCompactions(t *testing.T) {
 	w, m := NewWithT(t), comparedStore(t)
 	comparing := &pb.TxnRequest{Compare: []*pb.Compare{compare("a", "z", gt, version(0))}}
-	w.Expect(m.ReadTxnDeferring(t.Context(), comparing, exhausted())).Error().To(MatchError(mvcc.ErrLimit))
-	w.Expect(m.ReadTxn(t.Context(), txn(op(get("a", 99))))).Error().To(MatchError(mvcc.ErrFutureRevision))
+	w.Expect(m.ReadTxn(t.Context(), comparing, exhausted())).Error().To(MatchError(mvcc.ErrLimit))
+	w.Expect(m.readWhole(t.Context(), txn(op(get("a", 99))))).Error().To(MatchError(mvcc.ErrFutureRevision))
 	m.expectNoPins(t)
+}
+
+// readWhole calls ReadTxn and runs the deferred ranges, as a member does.
+func (s *State) readWhole(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
+	response, reads, err := s.ReadTxn(ctx, r, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer reads.Release()
+	for i := range reads.List {
+		read := &reads.List[i]
+		if err := read.Run(ctx, s, nil, appendTo(&read.Response.(*pb.RangeResponse).Kvs)); err != nil {
+			return nil, err
+		}
+	}
+	return response, nil
 }

@@ -54,8 +54,8 @@ func ReplayV2(image []byte, entries []*raftpb.Entry) (s V2Store, err error) {
 	return s, nil
 }
 
-// EnablesAuth reports whether the request turns on the authentication of the v2 API.
-func (r V2Request) EnablesAuth() bool {
+// enablesAuth reports whether the request turns on the authentication of the v2 API.
+func (r V2Request) enablesAuth() bool {
 	return r.Method == "PUT" && r.Path == authEnabledPath && r.Value == "true"
 }
 

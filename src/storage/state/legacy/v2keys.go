@@ -75,7 +75,7 @@ func (w V2Warner) Request(r V2Request) {
 	if path, isKey := strings.CutPrefix(r.Path, "/1/"); isKey && r.Method != "DELETE" {
 		w.warn("/" + path)
 	}
-	if r.EnablesAuth() {
+	if r.enablesAuth() {
 		w.Auth()
 	}
 }

@@ -46,7 +46,7 @@ func Run(o Options) (err error) {
 func (o *Options) warnIfClusterIsNewer(b *backend.Backend) {
 	view := b.View()
 	defer view.Close()
-	cluster, err := ParseFull(schema.ClusterVersion(view))
+	cluster, err := parseFull(schema.ClusterVersion(view))
 	if err != nil || !o.Target.less(cluster) { // a new or restored member may have none
 		return
 	}
@@ -85,7 +85,7 @@ func currentVersion(b *backend.Backend) (Version, error) {
 	if text == "" {
 		return oldest, nil
 	}
-	return ParseFull(text)
+	return parseFull(text)
 }
 
 // applySteps migrates to the target one minor version at a time, in a single transaction.
@@ -130,7 +130,7 @@ func (o *Options) minWALVersion() (needed Version, err error) {
 		return needed, fmt.Errorf("failed to read the WAL: %w", files.InObsolete)
 	}
 	for _, e := range files.Log.Entries {
-		of, err := Needs(e)
+		of, err := needs(e)
 		if err != nil {
 			return needed, err
 		}

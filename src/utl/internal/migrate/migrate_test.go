@@ -139,11 +139,11 @@ func TestNeeds(t *testing.T) {
 		{&raftpb.Entry{Type: raftpb.EntryNormal.Enum(), Data: []byte("\x08\x01\x12\x04SYNC\x1a\x00\"\x00(\x00")}, "0.0"},
 		{&raftpb.Entry{Type: raftpb.EntryConfChange.Enum(), Data: []byte("x")}, "0.0"},
 	} {
-		if got, err := Needs(c.entry); err != nil || got.String() != c.want {
+		if got, err := needs(c.entry); err != nil || got.String() != c.want {
 			t.Errorf("%v needs %s (%v), want %s", c.entry, got, err, c.want)
 		}
 	}
-	if _, err := Needs(&raftpb.Entry{Type: raftpb.EntryNormal.Enum(), Data: []byte{0xff}}); err == nil {
+	if _, err := needs(&raftpb.Entry{Type: raftpb.EntryNormal.Enum(), Data: []byte{0xff}}); err == nil {
 		t.Error("an entry that does not decode was taken")
 	}
 }

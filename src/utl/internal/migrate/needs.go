@@ -12,9 +12,9 @@ import (
 	"quoin.dev/storage/state/legacy"
 )
 
-// Needs returns the oldest version that supports an entry. That is the newest version that introduced any of the entry's
+// needs returns the oldest version that supports an entry. That is the newest version that introduced any of the entry's
 // messages, fields or enum values, according to their protobuf options.
-func Needs(e *raftpb.Entry) (Version, error) {
+func needs(e *raftpb.Entry) (Version, error) {
 	if e.GetType() != raftpb.EntryNormal || len(e.GetData()) == 0 {
 		return Version{}, nil // every etcd version supports these
 	}
@@ -27,7 +27,7 @@ func Needs(e *raftpb.Entry) (Version, error) {
 	}
 	if test := request.GetDowngradeVersionTest(); test != nil {
 		// etcd's own tests use this request, which states the version that it needs.
-		return ParseFull(test.GetVer())
+		return parseFull(test.GetVer())
 	}
 	return minMessageVersion(request.ProtoReflect())
 }

@@ -40,8 +40,8 @@ func Parse(text string) (Version, error) {
 	return Version{numbers[0], numbers[1]}, nil
 }
 
-// ParseFull reads "X.Y.Z" and leaves Z out.
-func ParseFull(text string) (Version, error) {
+// parseFull reads "X.Y.Z" and leaves Z out.
+func parseFull(text string) (Version, error) {
 	last := strings.LastIndexByte(text, '.')
 	if strings.Count(text, ".") != 2 {
 		return Version{}, fmt.Errorf("storage version %q is not of the form X.Y.Z", text)

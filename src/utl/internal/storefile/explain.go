@@ -26,11 +26,11 @@ func CheckFormat(path string) error {
 	case !format.Known() || format == input.Database:
 		return nil
 	case format == input.Directory && exists(InDataDir(path)):
-		return fmt.Errorf("%w: %s is a data directory; specify a snapshot or %s", ErrInvalid, path, InDataDir(path))
+		return fmt.Errorf("%w: %s is a data directory; specify a snapshot or %s", errInvalid, path, InDataDir(path))
 	case format.Next == "":
-		return fmt.Errorf("%w: %s is %s; specify a snapshot or a data directory's member/snap/db", ErrInvalid, path, format)
+		return fmt.Errorf("%w: %s is %s; specify a snapshot or a data directory's member/snap/db", errInvalid, path, format)
 	}
-	return fmt.Errorf("%w: %s is %s", ErrInvalid, path, format)
+	return fmt.Errorf("%w: %s is %s", errInvalid, path, format)
 }
 
 // Explain rewrites backend errors for the user of an offline tool. The backend's advice is for a member's operator and does not
@@ -50,14 +50,14 @@ func Explain(path string, err error, _ *zap.Logger) error {
 }
 
 func explainCorruption(path string, err error) error {
-	if other := CheckFormat(path); errors.Is(other, ErrInvalid) {
+	if other := CheckFormat(path); errors.Is(other, errInvalid) {
 		return other
 	}
 	if format, _ := input.Identify(path); !format.Known() {
 		return fmt.Errorf("%w: %s has an unknown format; if it is encrypted or compressed, decrypt or decompress it; "+
-			"otherwise it is corrupt, so copy it again or use another snapshot", ErrInvalid, path)
+			"otherwise it is corrupt, so copy it again or use another snapshot", errInvalid, path)
 	}
-	return fmt.Errorf("%w: %s is corrupt (%s); %s", ErrInvalid, path, corruptionDetail(err), corruptionAdvice(path))
+	return fmt.Errorf("%w: %s is corrupt (%s); %s", errInvalid, path, corruptionDetail(err), corruptionAdvice(path))
 }
 
 // corruptionDetail returns the cause of a backend corruption error, without the advice for members.
@@ -83,7 +83,7 @@ func corruptionAdvice(path string) string {
 
 // ExplainChecksum extends a checksum error with any other problem of the file, such as truncation.
 func ExplainChecksum(path string, err error) error {
-	if other := CheckFormat(path); errors.Is(other, ErrInvalid) { // bbolt may still open it, using the second meta page
+	if other := CheckFormat(path); errors.Is(other, errInvalid) { // bbolt may still open it, using the second meta page
 		return fmt.Errorf("%w: %w", err, other)
 	}
 	b, openErr := backend.Open(backend.Options{Path: path, ReadOnly: true, LockWait: time.Second})

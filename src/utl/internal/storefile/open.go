@@ -14,9 +14,9 @@ import (
 	"quoin.dev/storage/schema"
 )
 
-// ErrInvalid means that a file is not a database, or that its pages do not form a consistent tree. The message matches etcdutl's.
+// errInvalid means that a file is not a database, or that its pages do not form a consistent tree. The message matches etcdutl's.
 // Errors that wrap it append the details.
-var ErrInvalid = errors.New("invalid database")
+var errInvalid = errors.New("invalid database")
 
 // Options say how to open a file.
 type Options struct {

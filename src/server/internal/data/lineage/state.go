@@ -193,7 +193,7 @@ func Forgot(member, witness *State, served, current bool) error {
 			return ErrEmptied
 		}
 		if member.JustRestored() {
-			return ErrRestoredAgain
+			return errRestoredAgain
 		}
 		return ErrRolledBack
 	case !member.Blank() || member.Rejoining:
@@ -201,7 +201,7 @@ func Forgot(member, witness *State, served, current bool) error {
 	case served && !known:
 		return ErrEmptied
 	case member.History.Origin.differs(witness.History.Origin) && !witness.Blank():
-		return ErrNotRestored // its first entries match the cluster's, so raft would never send it the restored database
+		return errNotRestored // its first entries match the cluster's, so raft would never send it the restored database
 	}
 	return nil
 }
@@ -210,9 +210,9 @@ func Forgot(member, witness *State, served, current bool) error {
 var (
 	ErrEmptied     = errors.New("its data directory is empty, but it had data before")
 	ErrRolledBack  = errors.New("its data directory was rolled back to an older copy")
-	ErrNotRestored = errors.New("its data directory is empty, but the cluster was restored from a snapshot")
-	// ErrRestoredAgain has the next step for an operator who meant to roll the cluster back.
-	ErrRestoredAgain = errors.New("it was restored from the snapshot that the cluster began with (to return to that, stop all members first)")
+	errNotRestored = errors.New("its data directory is empty, but the cluster was restored from a snapshot")
+	// errRestoredAgain has the next step for an operator who meant to roll the cluster back.
+	errRestoredAgain = errors.New("it was restored from the snapshot that the cluster began with (to return to that, stop all members first)")
 )
 
 // Change says how Learn changed a State. Larger values include the smaller ones.

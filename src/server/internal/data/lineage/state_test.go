@@ -73,7 +73,7 @@ func TestForgotOfABlankMember(t *testing.T) {
 	w.Expect(Forgot(blank, witness, true, true)).To(MatchError(ErrEmptied), "it served before the upgrade")
 
 	witness.History.Origin = Origin{Revision: 7, Hash: 1}
-	w.Expect(Forgot(blank, witness, false, true)).To(MatchError(ErrNotRestored))
+	w.Expect(Forgot(blank, witness, false, true)).To(MatchError(errNotRestored))
 	added := member(1, 0, nil)
 	added.History.Origin = Origin{}
 	w.Expect(Forgot(added, witness, false, true)).To(Succeed(), "raft sends a snapshot to an empty log")
@@ -359,7 +359,7 @@ func TestEvidenceTravelsOnlyWithItsHistory(t *testing.T) {
 func TestMemberThatIsRestoredAgainIsToldSo(t *testing.T) {
 	restored, witness := member(1, 1, logOf("", 1)), member(2, 2, logOf("", 1, 2))
 	restored.Restored, witness.Peers[1] = true, NewDirectory(100)
-	NewWithT(t).Expect(Forgot(restored, witness, true, true)).To(MatchError(ErrRestoredAgain))
+	NewWithT(t).Expect(Forgot(restored, witness, true, true)).To(MatchError(errRestoredAgain))
 }
 
 func TestKnownDirectoryLeavesByAccidentOnlyIfItWasRolledBack(t *testing.T) {

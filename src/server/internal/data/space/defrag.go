@@ -51,7 +51,7 @@ func (m *Manager) Defragment() error {
 
 func (m *Manager) defragWorks() {
 	m.update(func(k *knowledge) { k.failedUntil = time.Time{} })
-	m.Quota.SetFileLimit(fileLimit(m.Quota.LimitBytes()))
+	m.Quota.setFileLimit(fileLimit(m.Quota.LimitBytes()))
 }
 
 // defragmenter is the loop that defragments. Its fields belong to that loop.
@@ -184,7 +184,7 @@ func (d *defragmenter) failed(err error, s situation) {
 	d.failedDefragmentations.Add(1)
 	d.update(func(k *knowledge) { k.failedUntil = now.Add(retry) })
 	// The disk may be nearly full. Writes may still use the free pages, but the file must stop growing beyond the quota.
-	d.Quota.SetFileLimit(min(s.fileLimitBytes, max(s.quotaBytes, s.fileBytes+s.percent(leastPercent))))
+	d.Quota.setFileLimit(min(s.fileLimitBytes, max(s.quotaBytes, s.fileBytes+s.percent(leastPercent))))
 	d.Logger.Warn("automatic defragmentation failed; retrying later", zap.Duration("retry-in", retry), zap.Error(err),
 		zap.String("next-step", "check the disk; it needs free space for a second copy of the database"))
 }

@@ -104,13 +104,13 @@ func (q *Quota) LimitBytes() int64 { return q.o.LimitBytes }
 // FileLimitBytes returns the limit of the file size.
 func (q *Quota) FileLimitBytes() int64 { return q.fileLimitBytes.Load() }
 
-// SetFileLimit changes the limit of the file size. A limit above LimitBytes lets writes use the free pages of a file that has
+// setFileLimit changes the limit of the file size. A limit above LimitBytes lets writes use the free pages of a file that has
 // reached the quota.
-func (q *Quota) SetFileLimit(bytes int64) { q.fileLimitBytes.Store(bytes) }
+func (q *Quota) setFileLimit(bytes int64) { q.fileLimitBytes.Store(bytes) }
 
-// SetWatermark makes Demanded fire for every write that leaves at least bytes in use, so that space can be reclaimed before a write
+// setWatermark makes Demanded fire for every write that leaves at least bytes in use, so that space can be reclaimed before a write
 // has to wait. 0 disables that.
-func (q *Quota) SetWatermark(bytes int64) { q.watermarkBytes.Store(bytes) }
+func (q *Quota) setWatermark(bytes int64) { q.watermarkBytes.Store(bytes) }
 
 // Waiting returns the number of writes that wait for space.
 func (q *Quota) Waiting() int64 { return q.waiting.Load() }

@@ -49,7 +49,7 @@ func TestFreePagesCountOnlyAtTheFileLimit(t *testing.T) {
 	w := NewWithT(t)
 	q, d := newQuota(t, 11_000, 2000)
 	w.Expect(q.Check(put(100))).To(MatchError(ErrMustWait))
-	q.SetFileLimit(12_500)
+	q.setFileLimit(12_500)
 	w.Expect(q.Check(put(100))).To(Succeed())
 	w.Expect(q.Check(put(2000))).To(MatchError(ErrMustWait))
 	d.inUse.Store(9900)
@@ -87,7 +87,7 @@ func TestWritesWaitForTheDecision(t *testing.T) {
 func TestWatermarkWarnsEarly(t *testing.T) {
 	w := NewWithT(t)
 	q, d := newQuota(t, 8000, 7000)
-	q.SetWatermark(7500)
+	q.setWatermark(7500)
 	q.Applied(put(1), d)
 	w.Expect(q.Demanded()).NotTo(Receive())
 	d.inUse.Store(7500)

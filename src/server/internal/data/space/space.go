@@ -117,10 +117,10 @@ func New(d Deps, o Options) *Manager {
 	o.Interval = cmp.Or(o.Interval, time.Second)
 	m := &Manager{Deps: d, o: o, late: map[uint64]lateResponse{}, defragWanted: make(chan struct{}, 1), rewriting: make(chan struct{}, 1)}
 	if o.AutoDefrag {
-		d.Quota.SetFileLimit(fileLimit(d.Quota.LimitBytes()))
+		d.Quota.setFileLimit(fileLimit(d.Quota.LimitBytes()))
 	}
 	if o.DropHistory {
-		d.Quota.SetWatermark(situation{quotaBytes: d.Quota.LimitBytes()}.percent(highPercent))
+		d.Quota.setWatermark(situation{quotaBytes: d.Quota.LimitBytes()}.percent(highPercent))
 	}
 	return m
 }

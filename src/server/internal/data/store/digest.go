@@ -16,8 +16,8 @@ import (
 	"quoin.dev/storage/state/auth"
 )
 
-// ErrNotApplied means that this member has not reached a raft index yet.
-var ErrNotApplied = errors.New("the raft index is not applied yet")
+// errNotApplied means that this member has not reached a raft index yet.
+var errNotApplied = errors.New("the raft index is not applied yet")
 
 // maxDigests bounds the history, which keeps at least half as many changes. It takes 48 bytes for each.
 const maxDigests = 1 << 14
@@ -43,10 +43,11 @@ type digest struct {
 	state apply.Digest
 }
 
-// DigestAt returns the checksums of everything but the keys at a raft index. Errors: ErrNotApplied, errs.ErrStateForgotten.
+// DigestAt returns the checksums of everything but the keys at a raft index. It fails if that is not applied yet, or with
+// errs.ErrStateForgotten.
 func (s *Store) DigestAt(index uint64) (apply.Digest, error) {
 	if index > s.Applied.Load() {
-		return apply.Digest{}, ErrNotApplied
+		return apply.Digest{}, errNotApplied
 	}
 	d := &s.digests
 	d.mu.Lock()

@@ -26,7 +26,7 @@ func (l *Loader) Verify(path string) (backend.Applied, error) {
 	l.turn <- struct{}{}
 	defer func() { <-l.turn }()
 	l.kept.Store(nil)
-	loaded, err := mvcc.LoadTask(path, l.Tasks)
+	loaded, err := mvcc.Load(path, l.Tasks)
 	if err != nil {
 		return backend.Applied{}, err
 	}
@@ -41,7 +41,7 @@ func (l *Loader) take(path string) (*mvcc.Loaded, error) {
 	if kept := l.kept.Swap(nil); kept != nil && kept.File.Describes(path) {
 		return kept, nil
 	}
-	return mvcc.LoadTask(path, l.Tasks)
+	return mvcc.Load(path, l.Tasks)
 }
 
 // release frees the index of a database that the member has caught up with. Raft ignores such a snapshot without notice.

@@ -36,8 +36,8 @@ func existingPart(path string) string {
 	return path
 }
 
-// Same reports whether two paths are known to be on one file system.
-func Same(a, b string) bool {
+// same reports whether two paths are known to be on one file system.
+func same(a, b string) bool {
 	deviceA, knownA := device(a)
 	deviceB, knownB := device(b)
 	return a == b || knownA && knownB && deviceA == deviceB

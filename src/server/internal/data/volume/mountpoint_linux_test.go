@@ -20,6 +20,6 @@ func TestOf(t *testing.T) {
 
 func TestSame(t *testing.T) {
 	w := NewWithT(t)
-	w.Expect(Same(t.TempDir(), t.TempDir())).To(BeTrue())
-	w.Expect(Same(t.TempDir(), "/proc")).To(BeFalse())
+	w.Expect(same(t.TempDir(), t.TempDir())).To(BeTrue())
+	w.Expect(same(t.TempDir(), "/proc")).To(BeFalse())
 }

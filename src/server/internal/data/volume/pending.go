@@ -34,7 +34,7 @@ func (p *pending) observe(dir string, freeBytes int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i := range p.releases {
-		if r := &p.releases[i]; Same(r.dir, dir) {
+		if r := &p.releases[i]; same(r.dir, dir) {
 			r.bytes -= max(freeBytes-r.freeBytes, 0)
 			r.freeBytes = freeBytes
 		}
@@ -47,7 +47,7 @@ func (p *pending) bytes(dir string) (sum int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, r := range p.releases {
-		if Same(r.dir, dir) {
+		if same(r.dir, dir) {
 			sum += r.bytes
 		}
 	}

@@ -109,7 +109,7 @@ func (k *Keeper) release(f File) (bytes int64) {
 // filesOn returns the files on the volume of dir, and their size.
 func (k *Keeper) filesOn(dir string) (files []File, bytes int64) {
 	for _, f := range k.Files() {
-		if !time.Now().Before(k.retryAt[f.What+f.Path]) && Same(f.Path, dir) {
+		if !time.Now().Before(k.retryAt[f.What+f.Path]) && same(f.Path, dir) {
 			files, bytes = append(files, f), bytes+f.Bytes
 		}
 	}

@@ -28,7 +28,7 @@ func (p *Peers) Admit(ctx context.Context, who auth.Identity, r *pb.InternalRaft
 			return err
 		}
 		trial := &pb.TxnRequest{Compare: r.Txn.Compare, Success: fallibleReads(r.Txn.Success), Failure: fallibleReads(r.Txn.Failure)}
-		_, reads, err := s.ReadTxnDeferring(ctx, trial, nil)
+		_, reads, err := s.ReadTxn(ctx, trial, nil)
 		reads.Release()
 		return err
 	})

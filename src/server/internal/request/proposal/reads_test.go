@@ -30,7 +30,7 @@ func deferredReads(t *testing.T) (Outcome, func()) {
 	t.Cleanup(kv.Close)
 	state := &apply.State{KV: kv}
 	get := &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte("k")}}}
-	_, reads, err := state.ReadTxnDeferring(t.Context(), &pb.TxnRequest{Success: []*pb.RequestOp{get}}, nil)
+	_, reads, err := state.ReadTxn(t.Context(), &pb.TxnRequest{Success: []*pb.RequestOp{get}}, nil)
 	w.Expect(err).NotTo(HaveOccurred())
 	return Outcome{Result: apply.Result{Reads: reads}}, func() { _, _ = reads.Measure(t.Context(), state, nil, 1) }
 }
