@@ -56,7 +56,7 @@ func TestMemberWarnsOnceIfGRPCLacksItsPrivateParts(t *testing.T) {
 func TestGatewaysDirectCallsCauseNoWarningAboutGRPC(t *testing.T) {
 	w := NewWithT(t)
 	core, logs := observer.New(zap.WarnLevel)
-	server, shortcut := NewServerWithShortcut(readyMember(t, nil), Options{Logger: zap.New(core)})
+	server, shortcut := NewServer(readyMember(t, nil), Options{Logger: zap.New(core)})
 	conn := connectAsGateway(t, server)
 	conn.Connect()
 	notDirect := func(context.Context, string, any, any, *grpc.ClientConn, ...grpc.CallOption) error { return errBroken }
