@@ -14,6 +14,9 @@ type peekedConn struct {
 	first []byte
 }
 
+// NetConn returns the wrapped connection, as tls.Conn does.
+func (c *peekedConn) NetConn() net.Conn { return c.Conn }
+
 // Read returns the first bytes again, then goes on with the connection.
 func (c *peekedConn) Read(p []byte) (int, error) {
 	if len(c.first) > 0 {

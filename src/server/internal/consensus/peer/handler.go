@@ -106,6 +106,7 @@ func (t *Transport) serveStream(w http.ResponseWriter, r *http.Request) {
 	if err := control.Flush(); err != nil {
 		return
 	}
+	retransmitSooner(r.Context())
 	writer.serve(admitted, w, r)
 }
 

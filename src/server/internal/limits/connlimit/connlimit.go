@@ -247,6 +247,9 @@ func (c *conn) Write(p []byte) (int, error) {
 // RemoteAddr implements net.Conn.
 func (c *conn) RemoteAddr() net.Addr { return c.remote }
 
+// NetConn returns the wrapped connection, as tls.Conn does.
+func (c *conn) NetConn() net.Conn { return c.Conn }
+
 // CloseWrite shuts down the sending side.
 func (c *conn) CloseWrite() error {
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
