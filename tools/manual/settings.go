@@ -40,6 +40,7 @@ var gateMeanings = map[string]string{
 	"CompactHashCheck":             "After each compaction, the leader compares the members' hashes. Setting it to true explicitly turns off [self-repair](incidents.md#disputed-hashes).",
 	"FastLeaseKeepAlive":           "No effect: lease renewals always take the fast path.",
 	"InitialCorruptCheck":          "A restarted member compares its hash with its peers before it serves clients. Setting it to false turns off [self-repair](incidents.md#disputed-hashes); an explicit true does so at startup.",
+	"LeaderHandover":               "A leader that is late, or cannot reach a voter, [hands over](slow-leaders.md) to a better one. etcd lacks this gate.",
 	"LeaseCheckpoint":              "The remaining TTL of leases is recorded, so that a leader change does not reset it. Set it on all members or none.",
 	"LeaseCheckpointPersist":       "No effect: lease checkpoints are always persisted.",
 	"PriorityRequest":              "No effect: lease revocations always have priority under load.",

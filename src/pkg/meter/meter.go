@@ -117,3 +117,16 @@ func (h *Histogram) Snapshot() Snapshot {
 	s.Count += h.buckets[h.layout.Buckets].Load()
 	return s
 }
+
+// Peak is the longest duration since it was last taken. The zero value is ready to use.
+type Peak struct{ longest atomic.Int64 }
+
+// Observe records a duration.
+func (p *Peak) Observe(d time.Duration) {
+	for old := p.longest.Load(); int64(d) > old && !p.longest.CompareAndSwap(old, int64(d)); {
+		old = p.longest.Load()
+	}
+}
+
+// Take returns the longest duration, and starts over.
+func (p *Peak) Take() time.Duration { return time.Duration(p.longest.Swap(0)) }

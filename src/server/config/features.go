@@ -29,12 +29,16 @@ const FeatureRedirectClients = "RedirectClients"
 // FeatureApplyBeforeSync is quoin's own gate. It lets a member apply committed entries before its own disk has synced them.
 const FeatureApplyBeforeSync = "ApplyBeforeSync"
 
+// FeatureLeaderHandover is quoin's own gate. It lets a leader that is late, or cannot reach a voter, hand over to a better one.
+const FeatureLeaderHandover = "LeaderHandover"
+
 // beta lists every gate; the beta ones are on by default, the alpha ones off.
 var beta = map[string]bool{
 	FeatureApplyBeforeSync:              true,
 	FeatureCompactHashCheck:             false,
 	FeatureFastLeaseKeepAlive:           true,
 	FeatureInitialCorruptCheck:          false,
+	FeatureLeaderHandover:               true,
 	FeatureLeaseCheckpoint:              false,
 	FeatureLeaseCheckpointPersist:       false,
 	FeaturePriorityRequest:              false,

@@ -21,6 +21,7 @@ import (
 	"quoin.dev/server/audit"
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/cluster/autocluster"
+	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/consensus/peer"
 	"quoin.dev/server/internal/data/datadir"
 	"quoin.dev/server/internal/limits/memlimit"
@@ -219,7 +220,7 @@ func (s *Server) start(o Options) error {
 	err = s.startMember(member.Options{
 		Config: s.cfg, Logger: s.logger, PeerTLS: s.certs.Dialer, Fatal: s.fail, FS: s.fs, Restarted: o.Restarted,
 		Memory: s.limits.memory, ForwardConnections: s.limits.forwards, Repairs: s.repairs, Context: o.Context, Auto: s.auto,
-		Tasks: s.tasks, PeerSecured: s.certs.TrackDialed, Lock: s.lock,
+		Tasks: s.tasks, PeerSecured: s.certs.TrackDialed, Lock: s.lock, Saturated: new(leadership.Load).Saturated,
 	})
 	if err != nil {
 		return err

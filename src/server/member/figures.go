@@ -36,8 +36,9 @@ type Figures struct {
 	Leader, Term, Commit, Applied uint64
 	InFlight, InFlightBytes       int64 // proposals that are not applied yet
 	Queues                        raftnode.Queues
-	Lags                          map[uint64]uint64 // log entries that each follower is behind; nil if this member does not lead
-	DiskStalledFor                time.Duration     // how long the current write to the WAL or the database has been blocking
+	Lags                          map[uint64]uint64          // log entries that each follower is behind; nil if this member does not lead
+	Ailing                        map[uint64]raftnode.Reason // the voters that should not lead
+	DiskStalledFor                time.Duration              // how long the current write to the WAL or the database has been blocking
 	DiskLag                       raftnode.DiskLag
 	DiskLagLimitBytes             int64
 	Unwell                        []error
@@ -77,6 +78,7 @@ func (m *Member) Figures(ctx context.Context) Figures {
 	f := Figures{
 		Leader: m.Node.Leader(), Term: m.Node.Term(), Commit: m.Node.Commit(), Applied: m.Store.Applied.Load(),
 		Queues:            m.Node.Queues(),
+		Ailing:            m.Handover.Ailing(),
 		DiskStalledFor:    m.Monitor.StalledFor(now),
 		DiskLag:           m.Node.DiskLag(now),
 		DiskLagLimitBytes: m.shares.StallBytes,

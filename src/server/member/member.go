@@ -55,6 +55,9 @@ type Options struct {
 	ForwardConnections int
 	// WALSegmentBytes and PendingBytes let tests lower the size of a WAL segment and of the database's write buffer. 0 is the default.
 	WALSegmentBytes, PendingBytes int64
+	// Saturated reports whether the process has had more work than CPU since the last call. A leader does not hand over for the delays
+	// that this causes. nil means never, so that the member's behavior does not depend on the machine.
+	Saturated func() bool
 	// Repairs records damage and the progress of repairs. It may be shared with later starts of the same member, or be nil.
 	Repairs *repair.Tracker
 	// Tasks shows the progress of long operations, from the load of the database on. nil only logs it.

@@ -8,9 +8,13 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
+	"quoin.dev/server/internal/base/health"
+	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/data/space"
 	"quoin.dev/server/internal/request/access"
+	"quoin.dev/storage/backend"
 	"quoin.dev/storage/layout"
+	"quoin.dev/storage/state/apply"
 )
 
 // boundInterval is how far the WAL's record of its synced position may lag behind after a power loss.
@@ -81,6 +85,7 @@ func (m *Member) loops() []func() {
 		func() { m.dir.Watch(ctx.Done(), m.Health.SetDamaged, m.fatal) },
 		func() { m.Leadership.ElectAlone(m.dir.Forcing) },
 		m.Leadership.ElectSoon,
+		m.monitorLinks,
 		func() { m.clusterCheck.Run(ctx) },
 		func() { m.addresses.Run(ctx, m.ready) },
 	}
@@ -116,6 +121,26 @@ func (m *Member) runCompactor() {
 	case c.Revisions > 0:
 		space.CompactRevisions(ctx, s, c.Revisions)
 	}
+}
+
+// monitorLinks implements the feature gate LeaderHandover.
+func (m *Member) monitorLinks() {
+	m.Handover.Run(leadership.MonitorDeps{
+		Logger: m.logger, Stopper: m.stopper, Topology: m.Topology, Node: m.Node, ProbeEvery: m.transport.ProbeEvery,
+		Slowest: func() time.Duration { return max(m.Meter.Node.SlowestCommit.Take(), m.reads.Slowest.Take()) },
+		Busy:    m.busy,
+		Fit: func() bool {
+			return m.Health.Check(health.Ready|health.Vote|health.Lead) == nil && m.Node.SlowWrite(time.Now()) == 0
+		},
+	})
+}
+
+// busy reports whether the member has more work than CPU, or a job that may take all of its CPU or network.
+func (m *Member) busy() (busy bool) {
+	saturated := m.saturated != nil && m.saturated()
+	m.Store.TryView(func(s *apply.State, b *backend.Backend) { busy = s.KV.Compacting() || b.Defragmenting() })
+	snapshots := m.Snapshots.Status()
+	return busy || saturated || snapshots.Sending > 0 || snapshots.Reading > 0
 }
 
 func (m *Member) syncWALBound() {

@@ -48,6 +48,8 @@ type baseLayer struct {
 	aside   *aside.Store
 	reserve *reserve
 
+	saturated func() bool // may be nil
+
 	network   peer.Config
 	peers     peerhttp.Client
 	forwarder peerhttp.Client // for what clients make this member ask the leader
@@ -95,6 +97,7 @@ func newBaseLayer(o Options, up *hooks) baseLayer {
 		shares:        shares,
 		aside:         setAside,
 		reserve:       newReserve(o, setAside),
+		saturated:     o.Saturated,
 		network:       network,
 		peers:         peerhttp.Client{HTTP: &http.Client{Transport: peer.NewRoundTripper(network)}},
 		forwarder:     peerhttp.Client{HTTP: &http.Client{Transport: peer.NewRoundTripper(forwarding)}},

@@ -30,6 +30,8 @@ type consensusLayer struct {
 	Topology leadership.Topology
 	// Leadership transfers leadership.
 	Leadership *leadership.Controller
+	// Handover finds members that should not lead.
+	Handover *leadership.Monitor
 	// Links follows the membership, and signals the removal of this member.
 	Links *reconfig.Links
 
@@ -41,7 +43,8 @@ type consensusLayer struct {
 // newConsensusLayer leaves nothing to stop if it fails.
 func newConsensusLayer(b baseLayer, d dataLayer, up *hooks) (consensusLayer, error) {
 	routes := &events{store: d.Store, dir: d.dir, up: up}
-	transport := newTransport(b, d, routes, up)
+	handover := leadership.NewMonitor(d.ID, b.Config)
+	transport := newTransport(b, d, handover, routes, up)
 	node, err := newRaftNode(b, d, transport, routes, up)
 	if err != nil {
 		transport.Stop()
@@ -62,13 +65,14 @@ func newConsensusLayer(b baseLayer, d dataLayer, up *hooks) (consensusLayer, err
 		Transport: transport, Topology: topology, Reads: reads, Leadership: controller, Peers: b.peers, Lineage: d.Fence,
 	})
 	return consensusLayer{
-		Node: node, Topology: topology, Leadership: controller, Links: links, transport: transport, ids: ids, reads: reads,
+		Node: node, Topology: topology, Leadership: controller, Handover: handover, Links: links,
+		transport: transport, ids: ids, reads: reads,
 	}, nil
 }
 
 func (c consensusLayer) leads() bool { return c.Node.Leader() == c.Topology.ID }
 
-func newTransport(b baseLayer, d dataLayer, routes *events, up *hooks) *peer.Transport {
+func newTransport(b baseLayer, d dataLayer, handover *leadership.Monitor, routes *events, up *hooks) *peer.Transport {
 	c := b.network
 	c.LocalID, c.ClusterID = d.ID, d.ClusterID
 	c.PeerURLs = config.Strings(b.Config.Cluster.InitialAdvertisePeerURLs)
@@ -77,6 +81,7 @@ func newTransport(b baseLayer, d dataLayer, routes *events, up *hooks) *peer.Tra
 	c.Logger, c.Observer = twentyEachMinute(b.logger), b.Meter.Peers
 	b.Meter.Peers.Removed = routes.IsRemoved
 	c.Raft, c.SnapshotDir, c.Gate = routes, snapshotDir{d.dir, b.reserve}, d.Fence
+	c.OnProbe = handover.Probed
 	c.OnRemoved = func(by uint64) { up.links.ReceiveNotice(by) }
 	c.QueueBytes = 2 * b.shares.PeerBytes // above what raft keeps in flight, so that a healthy link loses nothing
 	c.ProcessNeverBlocks = true

@@ -114,6 +114,7 @@ func newFenceDeps(b baseLayer, d dataLayer, c consensusLayer, monitor *health.Mo
 		},
 		IsPeer:       func(id uint64) bool { return d.dir.Accepts(id) && !d.Store.Cluster().IsRemoved(id) },
 		Backlogged:   monitor.Backlogged,
+		Links:        c.Handover,
 		SendSnapshot: arbiter.SendUndisputed,
 		OnSplit:      abandoner.AbandonIfUnused,
 		OnFatal:      b.fatal,

@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"quoin.dev/server/internal/consensus/raftnode"
 	"quoin.dev/server/member"
 	"quoin.dev/storage/state/membership"
 )
@@ -20,6 +21,12 @@ var (
 	applyLag = quoinFamilies.gauge("quoin_raft_apply_lag_entries",
 		"Number of raft log entries that are committed but not yet applied on this member. Writes are rejected while it exceeds "+
 			"--max-apply-lag.")
+	handovers = quoinFamilies.counter("quoin_leader_handovers_total",
+		"Number of times that this member has handed over leadership on its own. The label reason is late (a majority found it late), "+
+			"broken_link (it could not reach a voter) or unfit (its disk was stalled, or its data inconsistent).", "reason")
+	ailing = quoinFamilies.gauge("quoin_member_should_not_lead",
+		"1 for each voter that would hand over if it led, as this member sees it; absent for the others. The label member is its ID, and "+
+			"reason is late or broken_link.", "member", "reason")
 	followerLag = quoinFamilies.gauge("quoin_raft_follower_lag_entries",
 		"Number of raft log entries that a follower or learner has not acknowledged. The label remote is its member ID. Only the "+
 			"leader reports this metric.", "remote")
@@ -92,6 +99,12 @@ func (o emitter) quoin(f *member.Figures, m *member.Meter) {
 	o.put(proposalQueue, float64(f.Queues.Proposals))
 	o.put(proposalBytes, float64(f.Queues.ProposalBytes))
 	o.count(applyLag, f.Commit-min(f.Commit, f.Applied))
+	for _, reason := range raftnode.Reasons {
+		o.count(handovers, m.Node.Handovers(reason), reason.String())
+	}
+	for id, reason := range f.Ailing {
+		o.put(ailing, 1, membership.FormatID(id), reason.String())
+	}
 	for id, lag := range f.Lags {
 		o.count(followerLag, lag, membership.FormatID(id))
 	}

@@ -108,6 +108,9 @@ type Config struct {
 	Logger *zap.Logger
 	// Observer may be nil.
 	Observer Observer
+	// OnProbe is called after each successful probe. waited counts from when the probe was due, so a pause of the local process delays
+	// all peers alike. Neither time includes connecting. It may be nil, and must not block.
+	OnProbe func(id uint64, roundTrip, waited time.Duration)
 	// OnRemoved is called once for each member that reports that the local one was removed from the cluster. It must not wait for
 	// Stop. May be nil.
 	OnRemoved func(by uint64)
@@ -164,6 +167,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Gate == nil {
 		c.Gate = openGate{}
+	}
+	if c.OnProbe == nil {
+		c.OnProbe = func(uint64, time.Duration, time.Duration) {}
 	}
 	if c.Observer == nil {
 		c.Observer = noObserver{}

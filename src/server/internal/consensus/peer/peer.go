@@ -24,6 +24,7 @@ type peer struct {
 	appWriter     *streamWriter
 	messageWriter *streamWriter
 	pipeline      *pipeline
+	prober        *prober
 
 	received  *queue
 	proposals *queue // a separate queue, since a proposal may block until there is a leader
@@ -41,6 +42,7 @@ func newPeer(t *Transport, id uint64, urls []*url.URL) *peer {
 	p.appWriter = newStreamWriter(p, streamApp)
 	p.messageWriter = newStreamWriter(p, streamMessage)
 	p.pipeline = newPipeline(t, p.ctx, id, p.urls, p.log)
+	p.prober = newProber(p)
 	return p
 }
 
@@ -50,7 +52,7 @@ func (p *peer) start() {
 		p.appWriter.run, p.messageWriter.run,
 		newStreamReader(p, streamApp).run, newStreamReader(p, streamMessage).run,
 		func() { p.process(p.received) }, func() { p.process(p.proposals) },
-		newProber(p).run,
+		p.prober.run,
 	} {
 		p.t.work.Go(run)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptrace"
 	"time"
@@ -35,6 +36,7 @@ func serveProbing(w http.ResponseWriter, _ *http.Request) {
 type prober struct {
 	p        *peer
 	interval time.Duration
+	hurry    chan struct{} // capacity 1: a token means that Transport.probePause has been set
 	// failureLogged and driftLogged are the times of the last warning of each kind.
 	failureLogged, driftLogged time.Time
 }
@@ -42,24 +44,43 @@ type prober struct {
 func newProber(p *peer) *prober {
 	// A second less than the read timeout keeps the probe's connection from being closed as idle.
 	timeout := p.t.cfg.ReadTimeout
-	return &prober{p: p, interval: max(timeout-time.Second, timeout/2)}
+	return &prober{p: p, interval: max(timeout-time.Second, timeout/2), hurry: make(chan struct{}, 1)}
+}
+
+// ProbeEvery sets the mean pause between the probes of each peer that responds. 0 restores the default of several seconds.
+func (t *Transport) ProbeEvery(pause time.Duration) {
+	if old := t.probePause.Swap(int64(pause)); old != 0 || pause == 0 {
+		return
+	}
+	for _, p := range t.directory.Load().peers {
+		select {
+		case p.prober.hurry <- struct{}{}:
+		default:
+		}
+	}
 }
 
 func (b *prober) run() {
-	tick := time.NewTicker(b.interval)
-	defer tick.Stop()
-	for {
+	for responds := true; ; {
+		pause := b.interval
+		if mean := time.Duration(b.p.t.probePause.Load()); mean > 0 && responds {
+			pause = mean/2 + rand.N(mean) // a fixed pause could stay in phase with the period of a CPU quota
+		}
+		due := time.Now().Add(pause)
 		select {
-		case <-tick.C:
-			b.probe()
+		case <-time.After(pause):
+			responds = b.probe(due)
+		case <-b.hurry:
 		case <-b.p.ctx.Done():
 			return
 		}
 	}
 }
 
-func (b *prober) probe() {
+// probe sends the probe that was due at the given time, and reports whether the peer has responded.
+func (b *prober) probe(due time.Time) bool {
 	start := time.Now()
+	overdue := start.Sub(due)
 	// The time to connect would count as distance and as clock drift.
 	connected := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { start = time.Now() }}
 	reply, err := b.sendProbe(httptrace.WithClientTrace(b.p.ctx, connected))
@@ -70,9 +91,10 @@ func (b *prober) probe() {
 			b.failureLogged = now
 			b.p.log.Warn("peer is not responding to probes", zap.Duration("waited", rtt), zap.Error(err))
 		}
-		return
+		return false
 	}
 	b.p.t.observer.RoundTrip(b.p.id, rtt)
+	b.p.t.cfg.OnProbe(b.p.id, rtt, overdue+rtt)
 	// The peer read its clock at some time between start and now. Either side may have been paused, so only the excess is certain.
 	drift := max(start.Sub(reply.Now), reply.Now.Sub(now))
 	if drift > maxClockDrift && now.Sub(b.driftLogged) >= driftLogInterval {
@@ -80,6 +102,7 @@ func (b *prober) probe() {
 		b.p.log.Warn("high clock drift between this member and a peer; synchronize the clocks with NTP",
 			zap.Duration("clock-drift", drift), zap.Duration("rtt", rtt))
 	}
+	return true
 }
 
 // sendProbe sends one probe and waits for the response.

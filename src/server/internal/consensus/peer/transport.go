@@ -29,6 +29,8 @@ type Transport struct {
 	sending   chan struct{} // one token per snapshot being sent
 	receiving chan struct{} // one token per snapshot being received
 
+	probePause atomic.Int64 // see ProbeEvery
+
 	// directory is read by Send without a lock; it is replaced as a whole, never changed.
 	directory atomic.Pointer[directory]
 	// mu guards directory updates and removalReportedBy, and orders goroutine starts against Stop. No lock is taken under it.

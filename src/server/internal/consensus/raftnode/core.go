@@ -43,6 +43,7 @@ type core struct {
 	// Elections.
 	fastElection fastElection
 	ownVote      ownVote
+	handover     handover
 
 	// Membership changes.
 	confChanges  confChangeIndexes
@@ -81,6 +82,7 @@ func (c *core) run() {
 			c.countSilence()
 			c.tick()
 			c.windows.ticks++
+			c.abortSlowYield()
 			c.blocked = false
 			c.propose(nil) // retry held proposals and drop those whose owners have stopped waiting
 			c.transferIfUnfit(now)
@@ -170,8 +172,10 @@ func (c *core) dispatch(rd raft.Ready) {
 			out = append(out, m)
 		}
 	}
-	c.pace.quorum.stored(c.commit.Load())
-	c.quorumDelay.Store(int64(c.pace.quorum.delay))
+	if c.pace.quorum.stored(c.commit.Load()) {
+		c.quorumDelay.Store(int64(c.pace.quorum.delay))
+		c.meter.SlowestCommit.Observe(c.pace.quorum.delay)
+	}
 	c.send(c.barrier.filter(out))
 	for _, rs := range rd.ReadStates {
 		c.cfg.ReadReady(rs)
@@ -233,6 +237,9 @@ func (c *core) publishStatus() {
 	leadChanged := c.leader.Swap(lead) != lead
 	if leadChanged && lead != raft.None {
 		c.meter.LeaderChanges.Inc()
+	}
+	if termChanged {
+		c.endHandover()
 	}
 	if termChanged || leadChanged {
 		c.blocked, c.refusedAt, c.silentTicks = false, nil, 0

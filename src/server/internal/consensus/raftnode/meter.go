@@ -13,7 +13,13 @@ type Meter struct {
 	LeaderChanges meter.Counter // times that a new leader became known
 	LateTicks     meter.Counter // heartbeats that this leader sent late by an interval or more, and its SlowWrites
 	SlowWrites    meter.Counter // WAL writes of two heartbeat intervals or more
+	SlowestCommit meter.Peak    // from the append of an entry to its commit
+
+	handovers [BrokenLink + 1]meter.Counter
 }
+
+// Handovers returns how often this node has handed over leadership for a reason.
+func (m *Meter) Handovers(r Reason) uint64 { return m.handovers[r].Load() }
 
 // Meter returns the node's metrics.
 func (n *Node) Meter() *Meter { return &n.meter }

@@ -73,6 +73,7 @@ type Node struct {
 	leader, term, commit atomic.Uint64
 	applied              atomic.Uint64 // the last index that raft knows to be applied; applied <= commit
 	soleVoter            atomic.Bool   // this node leads, is the only voter, and has committed in its term
+	handedOver           atomic.Uint64 // the last term that this node has ended by a handover
 	quorumDelay          atomic.Int64  // how long the last timed entry took to commit, as a time.Duration
 
 	// Published by the appender.

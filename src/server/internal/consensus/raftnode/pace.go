@@ -46,11 +46,13 @@ func (t *entryTimer) append(entries []*raftpb.Entry) {
 	}
 }
 
-func (t *entryTimer) stored(index uint64) {
-	if t.index != 0 && index >= t.index {
-		t.index = 0
-		t.delay = time.Since(t.appended)
+// stored takes the last index that is stored, and reports whether that has ended a measurement.
+func (t *entryTimer) stored(index uint64) bool {
+	if t.index == 0 || index < t.index {
+		return false
 	}
+	t.index, t.delay = 0, time.Since(t.appended)
+	return true
 }
 
 // wait counts an entry that is overdue. Only a leader can tell: a follower with a stalled disk may not hear of commits.

@@ -15,6 +15,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 
+	"quoin.dev/pkg/meter"
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/stats"
@@ -47,6 +48,9 @@ type Waiter interface {
 // Barrier holds reads back until they are linearizable.
 type Barrier struct {
 	Deps
+	// Slowest is the longest wait for the leader's response.
+	Slowest meter.Peak
+
 	wake      chan struct{} // capacity 1: next has readers
 	responses chan raft.ReadState
 	stopped   chan struct{} // closed when Run has returned
@@ -131,7 +135,9 @@ func (b *Barrier) Run(stop <-chan struct{}, timeout time.Duration) {
 			}
 		case response := <-b.responses:
 			if i := b.flight.find(response.RequestCtx); i >= 0 {
-				b.flight.observe(b.flight.requests[i].sent, time.Now())
+				now := time.Now()
+				b.flight.observe(b.flight.requests[i].sent, now)
+				b.Slowest.Observe(now.Sub(b.flight.requests[0].sent))
 				b.flight.remove(i+1, func(reads *batch) { b.await(reads, response.Index, timeout) })
 			}
 		case <-b.LeaderChanged:

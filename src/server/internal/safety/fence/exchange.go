@@ -15,6 +15,7 @@ import (
 
 	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/health"
+	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/server/internal/data/lineage"
 	"quoin.dev/storage/state/membership"
@@ -67,6 +68,8 @@ type report struct {
 	Stalled bool `json:"stalled,omitempty"`
 	// Unsynced is the number of committed entries that the sender's WAL lacks.
 	Unsynced uint64 `json:"unsynced,omitempty"`
+	// Links is Deps.Links.
+	Links leadership.Report `json:"links,omitzero"`
 	// Rejoin asks the leader for a snapshot.
 	Rejoin *request `json:"rejoin,omitempty"`
 }
@@ -101,7 +104,7 @@ func (f *Fence) reportFor(ctx context.Context, id uint64) ([]byte, error) {
 
 func (f *Fence) newReport(id uint64) *report {
 	r := &report{Members: f.Members(), Disputed: f.Health.Reason(health.Disputed) != nil, Backlogged: f.Backlogged()}
-	r.Stalled = f.Health.Stalled()
+	r.Stalled, r.Links = f.Health.Stalled(), f.Links.Report()
 	f.mu.Lock()
 	f.reports++
 	r.State, r.Number, r.Replaced = f.current().Clone(), f.reports, f.replaced

@@ -30,6 +30,7 @@ import (
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/health"
+	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/server/internal/consensus/readindex"
 	"quoin.dev/server/internal/data/lineage"
@@ -70,6 +71,11 @@ type Deps struct {
 	}
 	// Backlogged is health.Monitor.Backlogged.
 	Backlogged func() bool
+	// Links supplies a part of this member's reports, and takes that of its peers'. The fence only carries it.
+	Links interface {
+		Report() leadership.Report
+		Receive(from uint64, r leadership.Report)
+	}
 	// SendSnapshot starts a transfer. The caller reports its result to SnapshotSent.
 	SendSnapshot func(*raftpb.Message)
 	// OnSplit is called, in its own goroutine, when this member turns out to have bootstrapped beside the cluster that it belongs to.

@@ -26,6 +26,7 @@ import (
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/health"
+	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/server/internal/consensus/raftnode"
 	"quoin.dev/server/internal/data/lineage"
@@ -97,6 +98,7 @@ func start(t *testing.T, id uint64, disk *vfstest.Mem, terms ...uint64) *member 
 	m.Fence, err = Open(Options{AutoRejoin: true, RequestTimeout: time.Minute}, data)
 	NewWithT(t).Expect(err).NotTo(HaveOccurred())
 	m.Deps = Deps{
+		Links:  new(leadership.Monitor),
 		Logger: zap.New(core), Stopper: base.NewStopper(), Applied: new(base.AppliedIndex), Node: m,
 		Members: func() []membership.Member { return five }, IsPeer: func(uint64) bool { return true },
 		Backlogged: func() bool { return false }, Health: health.New(zap.NewNop()), OnFatal: func(err error) { t.Error(err) },

@@ -16,6 +16,7 @@ import (
 
 	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/base/health"
+	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/consensus/raftnode"
 	"quoin.dev/server/internal/data/lineage"
 	"quoin.dev/storage/state/membership"
@@ -123,6 +124,7 @@ var (
 func (n *node) attach(f *Fence) {
 	n.f, f.settled, f.position = f, true, func() uint64 { return n.position }
 	f.Deps = Deps{
+		Links:  new(leadership.Monitor),
 		Logger: noLog, Health: healthy, Applied: new(base.AppliedIndex), Node: n, Backlogged: func() bool { return false },
 		Members: func() []membership.Member { return n.members }, IsPeer: func(uint64) bool { return true },
 	}

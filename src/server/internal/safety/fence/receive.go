@@ -24,6 +24,7 @@ func (f *Fence) receive(r *report) {
 	}
 	defer f.announce()
 	f.record(p, r)
+	f.Links.Receive(r.MemberID, r.Links)
 	e := evidence{own: f.current(), term: f.term, members: members, peer: r}
 	defer f.state.Pin(&r.State)
 

@@ -1,0 +1,68 @@
+package leadership
+
+import (
+	"slices"
+	"time"
+)
+
+// distanceRounds is how long the shortest round trip is remembered at least. A route that stays longer then counts as distance.
+const distanceRounds = 600
+
+// probes holds the results of one peer's probes.
+type probes struct {
+	shortest [2]time.Duration // in the current and the previous distanceRounds; 0 if none has succeeded
+	current  time.Duration    // the time by which probes were late in this round
+	lateMS   []int            // the same for the last rememberedRounds, latest first and without trailing zeros
+	rounds   int
+}
+
+func (p *probes) roundTrip() time.Duration {
+	if p.shortest[0] == 0 || p.shortest[1] == 0 {
+		return max(p.shortest[0], p.shortest[1])
+	}
+	return min(p.shortest[0], p.shortest[1])
+}
+
+// add records a probe. It is late if it has waited for margin, or for half a long round trip, beyond the shortest round trip. So distance
+// is never lateness. One probe counts for at most limit.
+func (p *probes) add(roundTrip, waited, margin, limit time.Duration) {
+	roundTrip = max(roundTrip, time.Microsecond)
+	if p.shortest[0] == 0 || roundTrip < p.shortest[0] {
+		p.shortest[0] = roundTrip
+	}
+	if late := waited - p.roundTrip(); late >= max(margin, p.roundTrip()/2) {
+		p.current += min(late, limit)
+	}
+}
+
+func (p *probes) endRound() {
+	p.lateMS = slices.Insert(p.lateMS, 0, int(p.current.Milliseconds()))
+	p.lateMS, p.current = latest(p.lateMS, rememberedRounds), 0
+	if p.rounds++; p.rounds%distanceRounds == 0 {
+		p.shortest = [2]time.Duration{0, p.shortest[0]}
+	}
+}
+
+// link returns the part of a Link that probes measure.
+func (p *probes) link() Link {
+	l := Link{
+		RoundTripMS: int((p.roundTrip() + time.Millisecond - 1) / time.Millisecond),
+		LateMS:      slices.Clone(latest(p.lateMS, recentRounds)),
+	}
+	for _, ms := range p.lateMS[len(l.LateMS):] {
+		l.EarlierMS += ms
+	}
+	return l
+}
+
+// latest returns the first rounds of lateMS, without trailing zeros.
+func latest(lateMS []int, rounds int) []int {
+	end := min(len(lateMS), rounds)
+	for end > 0 && lateMS[end-1] == 0 {
+		end--
+	}
+	if end == 0 {
+		return nil
+	}
+	return lateMS[:end]
+}

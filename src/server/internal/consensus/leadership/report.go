@@ -1,0 +1,36 @@
+package leadership
+
+// Report is what a member tells its peers every second, so that each has the same picture of all links. It does not change while
+// all is well. A round is one election timeout, but at least a second.
+type Report struct {
+	// Fit means that the member could take over as the leader.
+	Fit bool `json:"fit,omitempty"`
+	// Calm is the number of rounds, up to recentRounds, since the member's own work could last explain that it responds late.
+	Calm int `json:"calm,omitempty"`
+	// Links describes the other voters.
+	Links map[uint64]Link `json:"links,omitempty"`
+	// Moves holds the age in minutes of each recent automatic handover in the cluster, by the term that it ended.
+	Moves map[uint64]int `json:"moves,omitempty"`
+}
+
+// Link is how one member sees another.
+type Link struct {
+	// Connected means that the raft streams have been up for steadyRounds.
+	Connected bool `json:"connected,omitempty"`
+	// Heard means that a report has arrived within heardRounds. An etcd member sends none.
+	Heard bool `json:"heard,omitempty"`
+	// RoundTripMS is the shortest recent round trip of a probe, rounded up. It is 0 until a probe has succeeded.
+	RoundTripMS int `json:"rtt,omitempty"`
+	// LateMS is the time by which probes were late in each of the last recentRounds, latest first and without trailing zeros.
+	LateMS []int `json:"late,omitempty"`
+	// EarlierMS is the sum of that time over the rounds before, up to rememberedRounds.
+	EarlierMS int `json:"earlier,omitempty"`
+}
+
+// lateMS sums the latest rounds.
+func (l Link) lateMS(rounds int) (sum int) {
+	for _, ms := range l.LateMS[:min(max(rounds, 0), len(l.LateMS))] {
+		sum += ms
+	}
+	return sum
+}

@@ -1,0 +1,149 @@
+package leadership
+
+import (
+	"math"
+	"slices"
+
+	"quoin.dev/server/internal/consensus/raftnode"
+)
+
+// The rule counts in rounds. A member measures for recentRounds, and remembers for rememberedRounds.
+const (
+	recentRounds     = 30
+	rememberedRounds = 300
+	steadyRounds     = 4
+	heardRounds      = 3
+	// freshRounds is how long a report describes its sender. It is less than heardRounds, so that a peer which has just exited is
+	// never missed by the leader and still heard in another's report.
+	freshRounds = 2
+
+	// minLateProbes is the least number of probes that show a member to be late: each counts for at most that part of a round.
+	minLateProbes = 3
+	// noiseWeight is how many times later than its successor a leader must be, in addition to one round.
+	noiseWeight = 4
+)
+
+// view is all that the rule knows.
+type view struct {
+	voters  []uint64
+	reports map[uint64]Report // the fresh ones, this member's included
+	// roundMS is the length of a round. marginMS is the least delay that counts as late, and the least distance that matters.
+	roundMS, marginMS int
+}
+
+// verdict says why another voter would be a better leader, and which. It is zero if none would.
+type verdict struct {
+	reason     raftnode.Reason
+	successors []uint64
+}
+
+// judge decides whether a member should hand over, if it has led for the last rounds. That needs a successor which is fit, reaches every
+// voter that the member reaches, and is no farther from a quorum. It must also mend something:
+//
+//   - It reaches a voter that the member does not, and nobody finds it late.
+//   - A majority finds the member late, and the successor's own links to a majority are far better.
+//
+// Only the comparison counts. If all members are slow or lossy, or only a follower is, no successor is better.
+func (v view) judge(id uint64, rounds int) verdict {
+	own, known := v.reports[id]
+	if !known || rounds < steadyRounds {
+		return verdict{}
+	}
+	var reach, punctual []uint64
+	for _, candidate := range v.voters {
+		if candidate == id || !v.canReplace(candidate, id) {
+			continue
+		}
+		if v.reachesMore(candidate, id) && v.witnesses(candidate, recentRounds, 0) == 0 {
+			reach = append(reach, candidate)
+		}
+		if v.witnesses(id, min(rounds, own.Calm), v.noiseMS(candidate, id)) >= v.quorum() {
+			punctual = append(punctual, candidate)
+		}
+	}
+	switch {
+	case len(punctual) > 0:
+		return verdict{raftnode.Late, punctual}
+	case len(reach) > 0:
+		return verdict{raftnode.BrokenLink, reach}
+	}
+	return verdict{}
+}
+
+func (v view) quorum() int { return len(v.voters)/2 + 1 }
+
+// canReplace reports whether no client would lose by having candidate lead instead of leader.
+func (v view) canReplace(candidate, leader uint64) bool {
+	r := v.reports[candidate]
+	for _, id := range v.voters {
+		needed := id == leader || v.reports[leader].Links[id].Connected
+		if id != candidate && needed && !r.Links[id].Connected {
+			return false
+		}
+	}
+	return r.Fit && v.distanceMS(candidate) <= v.distanceMS(leader)+v.marginMS
+}
+
+// reachesMore reports whether candidate is in steady contact with a voter that leader has lost.
+func (v view) reachesMore(candidate, leader uint64) bool {
+	return slices.ContainsFunc(v.voters, func(id uint64) bool {
+		lost, kept := v.reports[leader].Links[id], v.reports[candidate].Links[id]
+		return id != leader && !lost.Connected && !lost.Heard && kept.Connected && kept.Heard
+	})
+}
+
+// witnesses counts the voters that have found a member late in the last rounds, by more than the noise can explain.
+func (v view) witnesses(late uint64, rounds, noiseMS int) (count int) {
+	// A report may be a little old, and must not reach back beyond those rounds.
+	if rounds < recentRounds {
+		rounds -= freshRounds - 1
+	}
+	for _, id := range v.voters {
+		if id != late && v.reports[id].Links[late].lateMS(rounds) >= v.roundMS/minLateProbes*minLateProbes+noiseMS {
+			count++
+		}
+	}
+	return count
+}
+
+// noiseMS is how late the leader may be, given how late candidate is. Recent lateness is that of the links over which candidate would reach a
+// quorum without the leader. Earlier lateness is that of its best link, since another member's past fault says nothing about it.
+func (v view) noiseMS(candidate, leader uint64) int {
+	own, earlier := v.reports[candidate], unknownMS
+	var recent []int
+	for _, id := range v.voters {
+		link := own.Links[id]
+		if !link.Connected {
+			continue
+		}
+		earlier = min(earlier, link.EarlierMS)
+		if id != leader {
+			recent = append(recent, max(link.lateMS(recentRounds), v.reports[id].Links[candidate].lateMS(recentRounds)))
+		}
+	}
+	return noiseWeight*v.ofQuorum(recent) + earlier
+}
+
+// distanceMS is the round trip from a member to a quorum.
+func (v view) distanceMS(from uint64) int {
+	var trips []int
+	for _, id := range v.voters {
+		if link := v.reports[from].Links[id]; link.Connected && link.RoundTripMS > 0 {
+			trips = append(trips, link.RoundTripMS)
+		}
+	}
+	return v.ofQuorum(trips)
+}
+
+// unknownMS stands for a time that was not measured. It is larger than any that was, and sums of it do not overflow.
+const unknownMS = math.MaxInt32 / (2 * noiseWeight)
+
+// ofQuorum takes a time for each of a member's links, and returns the worst among the best links that complete a quorum.
+func (v view) ofQuorum(timesMS []int) int {
+	needed := v.quorum() - 1
+	if needed == 0 || len(timesMS) < needed {
+		return unknownMS
+	}
+	slices.Sort(timesMS)
+	return timesMS[needed-1]
+}

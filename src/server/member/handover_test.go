@@ -1,0 +1,159 @@
+package member
+
+import (
+	"math/rand/v2"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	. "github.com/onsi/gomega"
+
+	"quoin.dev/server/config"
+	"quoin.dev/server/internal/consensus/peer"
+	"quoin.dev/server/internal/consensus/raftnode"
+)
+
+// settled is how long after its start a cluster has measured its links, and every member could take over.
+const settled = 10 * time.Second
+
+// loseTenth makes a tenth of the writes to or from the members that lossy accepts take as long as a retransmission.
+func (c *trio) loseTenth(lossy func(i int) bool) {
+	c.network.DelayFunc(func(from, to string) time.Duration {
+		for i, p := range c.ports {
+			if (p.address == from || p.address == to) && lossy(i) && rand.N(10) == 0 {
+				return 200 * time.Millisecond
+			}
+		}
+		return latency
+	})
+}
+
+// writeSteadily puts a key through member i twenty times a second, and returns the number of puts that have failed so far.
+func (c *trio) writeSteadily(t *testing.T, i int) (failed func() int64) {
+	var count atomic.Int64
+	repeat(t, func(int) {
+		if c.members[i].tryPut(t, "key", 5*time.Second) == 0 {
+			count.Add(1)
+		}
+		time.Sleep(50 * time.Millisecond)
+	})
+	return count.Load
+}
+
+func (c *trio) handovers(reason raftnode.Reason) (sum uint64) {
+	for _, m := range c.members {
+		sum += m.Meter.Node.Handovers(reason)
+	}
+	return sum
+}
+
+func settledTrio(t *testing.T, adapt func(*config.Config)) (c *trio, leader int) {
+	c = newTrio(t, adapt)
+	c.start(t, 0, 1, 2)
+	time.Sleep(settled)
+	return c, c.awaitLeader(t)
+}
+
+func TestLateLeaderHandsOver(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c, old := settledTrio(t, nil)
+		failed := c.writeSteadily(t, (old+1)%3)
+		c.loseTenth(func(i int) bool { return i == old })
+		w.Eventually(c.leader, soon).ShouldNot(BeElementOf(old, -1))
+		time.Sleep(time.Minute)
+		w.Expect(c.handovers(raftnode.Late)).To(BeEquivalentTo(1))
+		w.Expect(failed()).To(BeZero())
+		ailing := c.members[c.leader()].Handover.Ailing
+		w.Expect(ailing()).To(Equal(map[uint64]raftnode.Reason{c.members[old].ID: raftnode.Late}))
+
+		c.network.Delay(latency)
+		w.Eventually(ailing, time.Minute).Should(BeEmpty())
+	})
+}
+
+func TestLeaderWithABrokenLinkHandsOverToTheThirdMember(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c, old := settledTrio(t, nil)
+		cutOff, third := (old+1)%3, (old+2)%3
+		c.network.Cut(c.ports[old].address, c.ports[cutOff].address)
+		time.Sleep(9 * time.Second)
+		w.Expect(c.leader()).To(Equal(third))
+		w.Expect(c.members[cutOff].tryPut(t, "key", time.Second)).NotTo(BeZero())
+		time.Sleep(time.Minute)
+		w.Expect(c.handovers(raftnode.BrokenLink)).To(BeEquivalentTo(1))
+		c.heal()
+	})
+}
+
+func TestLeaderStays(t *testing.T) {
+	gateOff := func(cfg *config.Config) { cfg.Features = config.Features{config.FeatureLeaderHandover: false} }
+	for name, test := range map[string]struct {
+		adapt func(*config.Config)
+		fault func(c *trio, leader int)
+	}{
+		"all members lose packets": {fault: func(c *trio, _ int) { c.loseTenth(func(int) bool { return true }) }},
+		"a follower loses packets": {fault: func(c *trio, leader int) { c.loseTenth(func(i int) bool { return i == (leader+1)%3 }) }},
+		"a follower is isolated":   {fault: func(c *trio, leader int) { c.eachLink((leader+2)%3, c.network.Cut) }},
+		"a follower exits":         {fault: func(c *trio, leader int) { c.stop((leader + 2) % 3) }},
+		"all links get longer":     {fault: func(c *trio, _ int) { c.network.Delay(40 * time.Millisecond) }},
+		"the gate is off":          {adapt: gateOff, fault: func(c *trio, leader int) { c.loseTenth(func(i int) bool { return i == leader }) }},
+	} {
+		runSimulated(t, name, func(t *testing.T) {
+			c, leader := settledTrio(t, test.adapt)
+			c.writeSteadily(t, (leader+1)%3)
+			test.fault(c, leader)
+			time.Sleep(time.Minute)
+			NewWithT(t).Expect(c.handovers(raftnode.Late) + c.handovers(raftnode.BrokenLink)).To(BeZero())
+			c.heal()
+		})
+	}
+}
+
+func TestSaturatedLeaderStaysUntilItIsLateWithoutThatExcuse(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w, c := NewWithT(t), newTrio(t, nil)
+		var saturated atomic.Bool
+		for i, cfg := range c.cfgs {
+			c.attach(i, startWith(t, Options{Config: cfg, Saturated: saturated.Load}))
+		}
+		time.Sleep(settled)
+		old := c.awaitLeader(t)
+		c.writeSteadily(t, (old+1)%3)
+		saturated.Store(true)
+		c.loseTenth(func(i int) bool { return i == old })
+		w.Consistently(c.leader, soon).Should(Equal(old))
+		saturated.Store(false)
+		w.Eventually(c.leader, soon).ShouldNot(BeElementOf(old, -1))
+	})
+}
+
+func TestFaultThatFollowsTheLeaderCausesThreeMovesInAPeriod(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w := NewWithT(t)
+		c, _ := settledTrio(t, func(cfg *config.Config) { cfg.Raft.HeartbeatInterval = 200 * time.Millisecond })
+		c.loseTenth(func(i int) bool { return c.members[i].leads() })
+		repeat(t, func(n int) {
+			c.members[n%3].tryPut(t, "key", 5*time.Second)
+			time.Sleep(500 * time.Millisecond)
+		})
+		moves := func() uint64 { return c.handovers(raftnode.Late) }
+		time.Sleep(15 * time.Minute)
+		w.Expect(moves()).To(BeEquivalentTo(3))
+		w.Eventually(moves, 5*time.Minute, time.Second).Should(BeNumerically(">", 3))
+	})
+}
+
+func TestHealthyClusterProbesSlowly(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c, leader := settledTrio(t, nil)
+		c.writeSteadily(t, (leader+1)%3)
+		time.Sleep(time.Minute - settled)
+		for _, m := range c.members {
+			m.Meter.Peers.Each(func(id uint64, l *peer.Link) {
+				NewWithT(t).Expect(l.RoundTrip.Snapshot().Count).To(BeNumerically("<=", 15), "probes of %x", id)
+			})
+		}
+	})
+}
