@@ -11,8 +11,7 @@ const distanceRounds = 600
 // probes holds the results of one peer's probes.
 type probes struct {
 	shortest [2]time.Duration // in the current and the previous distanceRounds; 0 if none has succeeded
-	current  time.Duration    // the time by which probes were late in this round
-	lateMS   []int            // the same for the last rememberedRounds, latest first and without trailing zeros
+	lateMS   []int            // like Link.LateMS, but for rememberedRounds
 	rounds   int
 }
 
@@ -23,21 +22,26 @@ func (p *probes) roundTrip() time.Duration {
 	return min(p.shortest[0], p.shortest[1])
 }
 
-// add records a probe. It is late if it has waited for margin, or for half a long round trip, beyond the shortest round trip. So distance
-// is never lateness. One probe counts for at most limit.
-func (p *probes) add(roundTrip, waited, margin, limit time.Duration) {
+// add records a probe, and reports whether it was late. It is if it has waited for margin, or for half a long round trip, beyond the
+// shortest round trip. So distance is never lateness. One probe counts for at most limit.
+func (p *probes) add(roundTrip, waited, margin, limit time.Duration) bool {
 	roundTrip = max(roundTrip, time.Microsecond)
 	if p.shortest[0] == 0 || roundTrip < p.shortest[0] {
 		p.shortest[0] = roundTrip
 	}
-	if late := waited - p.roundTrip(); late >= max(margin, p.roundTrip()/2) {
-		p.current += min(late, limit)
+	late := waited - p.roundTrip()
+	if late < max(margin, p.roundTrip()/2) {
+		return false
 	}
+	if len(p.lateMS) == 0 {
+		p.lateMS = []int{0}
+	}
+	p.lateMS[0] += int(min(late, limit).Milliseconds())
+	return true
 }
 
 func (p *probes) endRound() {
-	p.lateMS = slices.Insert(p.lateMS, 0, int(p.current.Milliseconds()))
-	p.lateMS, p.current = latest(p.lateMS, rememberedRounds), 0
+	p.lateMS = latest(slices.Insert(p.lateMS, 0, 0), rememberedRounds)
 	if p.rounds++; p.rounds%distanceRounds == 0 {
 		p.shortest = [2]time.Duration{0, p.shortest[0]}
 	}

@@ -1,8 +1,6 @@
 package leadership
 
 import (
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -14,8 +12,12 @@ import (
 	"quoin.dev/storage/state/membership"
 )
 
-// probingRounds is how long a member probes quickly after it has had a reason.
-const probingRounds = 5
+const (
+	// probingRounds is how long a member probes quickly after it has had a reason.
+	probingRounds = 5
+	// A link that was late for one part in suspectParts of a round is such a reason. That is one lost packet, but not a little jitter.
+	suspectParts = 6
+)
 
 // MonitorDeps are the dependencies of a Monitor. Only Run calls them.
 type MonitorDeps struct {
@@ -43,11 +45,14 @@ type Monitor struct {
 	id            uint64
 	enabled       bool
 	round, margin time.Duration
-	probePause    time.Duration
+	heartbeat     time.Duration
+	news          chan struct{} // capacity 1: a token means that some member has found a probe late
 
 	// Only Run uses these.
-	term                      uint64
-	led, calm, probeForRounds int // led counts the rounds of this term since the last attempt to hand over
+	term       uint64
+	led        int // rounds of this term since the last attempt to hand over
+	calm       int // see Report.Calm
+	slowRounds int // for how many more rounds a slow request is a reason to probe
 
 	mu       sync.Mutex // guards the rest; no other lock is taken under it
 	probes   map[uint64]*probes
@@ -66,14 +71,15 @@ type received struct {
 // NewMonitor returns a Monitor that accepts probes and reports. The caller must start Run.
 func NewMonitor(id uint64, cfg *config.Config) *Monitor {
 	return &Monitor{
-		id:         id,
-		enabled:    cfg.Features.Enabled(config.FeatureLeaderHandover),
-		round:      max(cfg.Raft.ElectionTimeout, time.Second), // reports come once a second
-		margin:     cfg.Raft.HeartbeatInterval / 4,
-		probePause: cfg.Raft.HeartbeatInterval,
-		probes:     map[uint64]*probes{},
-		received:   map[uint64]received{},
-		moves:      moves{},
+		id:        id,
+		enabled:   cfg.Features.Enabled(config.FeatureLeaderHandover),
+		round:     max(cfg.Raft.ElectionTimeout, time.Second), // reports come once a second
+		margin:    cfg.Raft.HeartbeatInterval / 4,
+		heartbeat: cfg.Raft.HeartbeatInterval,
+		news:      make(chan struct{}, 1),
+		probes:    map[uint64]*probes{},
+		received:  map[uint64]received{},
+		moves:     moves{},
 	}
 }
 
@@ -81,12 +87,19 @@ func NewMonitor(id uint64, cfg *config.Config) *Monitor {
 func (m *Monitor) Probed(id uint64, roundTrip, waited time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if p := m.probes[id]; p != nil {
-		p.add(roundTrip, waited, m.margin, m.round/minLateProbes)
+	if p := m.probes[id]; p != nil && p.add(roundTrip, waited, m.margin, m.round/minLateProbes) {
+		m.announce()
 	}
 }
 
-// Report returns this member's report as of the last round. The caller must not change it.
+func (m *Monitor) announce() {
+	select {
+	case m.news <- struct{}{}:
+	default:
+	}
+}
+
+// Report returns this member's report. The caller must not change it.
 func (m *Monitor) Report() Report {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -102,6 +115,9 @@ func (m *Monitor) Receive(from uint64, r Report) {
 		return
 	}
 	m.received[from] = received{r, now}
+	if r.suspects(m.round) {
+		m.announce()
+	}
 	for term, minutes := range r.Moves {
 		m.moves.add(term, now.Add(-time.Duration(minutes)*time.Minute))
 	}
@@ -114,26 +130,54 @@ func (m *Monitor) Ailing() map[uint64]raftnode.Reason {
 	return m.ailing
 }
 
-// Run evaluates each round until the member stops. It returns at once if the feature gate is off.
+// Run applies the rule after each round, and after news of a late probe, until the member stops. It returns at once if the gate is off.
 func (m *Monitor) Run(d MonitorDeps) {
-	for m.enabled && d.Stopper.Sleep(m.round) {
+	if !m.enabled {
+		return
+	}
+	rounds := time.NewTicker(m.round)
+	defer rounds.Stop()
+	for {
+		select {
+		case <-rounds.C:
+			m.endRound(d)
+		case <-m.news:
+		case <-d.Stopper.Done():
+			return
+		}
 		leader, term := d.Node.Leader(), d.Node.Term()
-		if m.led++; term != m.term {
+		if term != m.term {
 			m.led, m.term = 0, term
 		}
-		if m.calm = min(m.calm+1, recentRounds); d.Busy() {
-			m.calm = 0
-		}
-		v := m.endRound(d)
-		d.ProbeEvery(m.nextProbePause(v, leader, d.Slowest()))
+		v := m.update(d)
+		d.ProbeEvery(m.probePause(v, leader))
 		if leader == m.id && len(v.reports[m.id].Moves) < maxMoves {
 			m.handOver(d, v.judge(m.id, m.led))
 		}
 	}
 }
 
-// endRound updates this member's report and Ailing, and returns what the rule may know now.
-func (m *Monitor) endRound(d MonitorDeps) view {
+func (m *Monitor) endRound(d MonitorDeps) {
+	m.led++
+	m.calm = min(m.calm+1, recentRounds)
+	if d.Busy() {
+		m.calm = 0
+	}
+	m.slowRounds = max(m.slowRounds-1, 0)
+	leader, slowest := d.Node.Leader(), d.Slowest()
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for id, p := range m.probes {
+		p.endRound()
+		if id == leader && slowest >= m.margin+2*p.roundTrip() {
+			m.slowRounds = probingRounds
+		}
+	}
+}
+
+// update renews this member's report and Ailing, and returns what the rule may know now.
+func (m *Monitor) update(d MonitorDeps) view {
 	now, handedOver := time.Now(), d.Node.LastHandover()
 	own := Report{Fit: d.Fit(), Calm: m.calm, Links: map[uint64]Link{}}
 	v := view{
@@ -151,7 +195,6 @@ func (m *Monitor) endRound(d MonitorDeps) view {
 	defer m.mu.Unlock()
 	m.trackOnly(connected)
 	for id, p := range m.probes {
-		p.endRound()
 		link, age := p.link(), now.Sub(m.received[id].at)
 		link.Connected, link.Heard = connected[id], age < heardRounds*m.round
 		own.Links[id] = link
@@ -188,25 +231,26 @@ func (m *Monitor) trackOnly(voters map[uint64]bool) {
 	}
 }
 
-// nextProbePause returns 0 unless there is a reason to probe quickly: a slow request, or a late probe of any member. A handover needs at
-// least three voters, and a leader that is not busy.
-func (m *Monitor) nextProbePause(v view, leader uint64, slowest time.Duration) time.Duration {
-	expected := m.margin + 2*time.Duration(v.reports[m.id].Links[leader].RoundTripMS)*time.Millisecond
-	slowRequest := leader != m.id && slowest >= expected
-	lateProbe := slices.ContainsFunc(slices.Collect(maps.Values(v.reports)), Report.justFoundLate)
-	if m.probeForRounds = max(m.probeForRounds-1, 0); slowRequest || lateProbe {
-		m.probeForRounds = probingRounds
+// probePause returns 0 unless there is a reason to probe quickly. Slow disks cause slow requests too, so those are the weaker reason.
+func (m *Monitor) probePause(v view, leader uint64) time.Duration {
+	if len(v.voters) < 3 || v.reports[leader].Calm == 0 {
+		return 0 // no handover is possible
 	}
-	if m.probeForRounds == 0 || len(v.voters) < 3 || v.reports[leader].Calm == 0 {
-		return 0
+	for _, r := range v.reports {
+		if r.suspects(m.round) {
+			return m.heartbeat / 2
+		}
 	}
-	return m.probePause
+	if m.slowRounds > 0 {
+		return m.heartbeat
+	}
+	return 0
 }
 
-// justFoundLate reports whether a probe was late in the sender's last round.
-func (r Report) justFoundLate() bool {
+// suspects reports whether the sender has lately found a link late enough for all members to look closer.
+func (r Report) suspects(round time.Duration) bool {
 	for _, link := range r.Links {
-		if link.lateMS(1) > 0 {
+		if link.lateMS(probingRounds) >= int(round.Milliseconds())/suspectParts {
 			return true
 		}
 	}

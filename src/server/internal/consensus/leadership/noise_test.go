@@ -9,7 +9,7 @@ import (
 	. "github.com/onsi/gomega"
 )
 
-// lossModel probes all links of a cluster ten times a second. Each member loses a share of its packets, which then take 200 ms.
+// lossModel probes all links of a cluster twenty times a second. Each member loses a share of its packets, which then take 200 ms.
 type lossModel struct {
 	random *rand.Rand
 	view   view
@@ -43,7 +43,7 @@ func (m *lossModel) round(loss func(id uint64) float64) bool {
 
 func (m *lossModel) probe(p *probes, loss float64) {
 	p.add(time.Millisecond, time.Millisecond, 25*time.Millisecond, time.Second/minLateProbes)
-	for elapsed := time.Duration(0); elapsed < time.Second; elapsed += 100 * time.Millisecond {
+	for elapsed := time.Duration(0); elapsed < time.Second; elapsed += 50 * time.Millisecond {
 		waited := time.Millisecond
 		for range 2 { // the request and the response
 			for timeout := 200 * time.Millisecond; m.random.Float64() < loss; timeout *= 2 {
@@ -78,7 +78,7 @@ func TestLossOfTheLeaderIsFoundInSeconds(t *testing.T) {
 		}
 		return 0
 	}
-	const runs, soon = 200, 7
+	const runs, soon = 200, 5
 	slow := 0
 	for seed := range uint64(runs) {
 		m, rounds := newLossModel(seed, 3), 1
@@ -102,6 +102,6 @@ func TestALongerRouteBecomesDistance(t *testing.T) {
 		return p.link()
 	}
 	g.Expect(probeFor(10, time.Millisecond)).To(Equal(Link{RoundTripMS: 1}))
-	g.Expect(probeFor(2, 81*time.Millisecond)).To(Equal(Link{RoundTripMS: 1, LateMS: []int{80, 80}}))
+	g.Expect(probeFor(2, 81*time.Millisecond)).To(Equal(Link{RoundTripMS: 1, LateMS: []int{0, 80, 80}}))
 	g.Expect(probeFor(2*distanceRounds+rememberedRounds, 81*time.Millisecond)).To(Equal(Link{RoundTripMS: 81}))
 }

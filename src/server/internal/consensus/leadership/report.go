@@ -21,7 +21,7 @@ type Link struct {
 	Heard bool `json:"heard,omitempty"`
 	// RoundTripMS is the shortest recent round trip of a probe, rounded up. It is 0 until a probe has succeeded.
 	RoundTripMS int `json:"rtt,omitempty"`
-	// LateMS is the time by which probes were late in each of the last recentRounds, latest first and without trailing zeros.
+	// LateMS is the time by which probes were late in each of recentRounds, from the current one back, without trailing zeros.
 	LateMS []int `json:"late,omitempty"`
 	// EarlierMS is the sum of that time over the rounds before, up to rememberedRounds.
 	EarlierMS int `json:"earlier,omitempty"`
