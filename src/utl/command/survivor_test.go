@@ -170,8 +170,13 @@ func TestRecoverRejectsFilesThatDoNotBelongTogether(t *testing.T) {
 			c.change(t, "a")
 			before := filesIn(t, "a")
 			got := recoverWith("--data-dir a")
-			if got.exit != 1 || !strings.Contains(got.stderr, c.says) || !strings.Contains(got.stderr, "quoinutl salvage") {
-				t.Errorf("got %+v, want %q and the advice to salvage", got, c.says)
+			if got.exit != 1 || !strings.Contains(got.stderr, c.says) {
+				t.Errorf("got %+v, want %q", got, c.says)
+			}
+			// A salvage would replay the WAL over a backup.
+			isBackup := name == "restored database" || name == "snapshot file as the database"
+			if strings.Contains(got.stderr, "quoinutl salvage") == isBackup {
+				t.Errorf("wrong advice: %s", got.stderr)
 			}
 			if filesIn(t, "a") != before {
 				t.Error("a file was changed")

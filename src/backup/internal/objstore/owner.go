@@ -15,7 +15,6 @@ func adoptOwner(dir string, names ...string) {
 	if os.Geteuid() != 0 || owner.UID == 0 {
 		return
 	}
-	owner.Shared = false          // backups stay private, also on a volume that a group may write
 	root, err := os.OpenRoot(dir) // the owner's symbolic links must not lead elsewhere
 	if err != nil {
 		return
@@ -23,7 +22,7 @@ func adoptOwner(dir string, names ...string) {
 	defer root.Close()
 	for _, name := range names {
 		for ; name != "."; name = path.Dir(name) {
-			_ = owner.Apply(root, name)
+			_ = root.Lchown(name, owner.UID, owner.GID)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/layout"
 	"quoin.dev/storage/schema"
-	"quoin.dev/storage/stopped"
+	"quoin.dev/storage/wal"
 	"quoin.dev/utl/internal/storefile"
 )
 
@@ -120,23 +120,27 @@ func put(b *backend.Backend, v Version) {
 	schema.PutStorageVersion(b, text)
 }
 
-// minWALVersion returns the oldest version that supports all WAL entries that a member may still replay.
+// minWALVersion returns the oldest version that supports all WAL entries that a member may still replay. It streams
+// every segment, as etcd does at its start.
 func (o *Options) minWALVersion() (needed Version, err error) {
-	files := stopped.At(layout.SnapDir(o.DataDir), layout.WALDir(o.DataDir))
-	if err := files.ReadLog(); err != nil {
+	dir := layout.WALDir(o.DataDir)
+	marks, err := wal.Marks(dir, wal.Options{Logger: o.File.Logger})
+	if err != nil {
 		return needed, fmt.Errorf("failed to read the WAL: %w", err)
 	}
-	if files.InObsolete != nil { // quoin would start, but etcd reads every segment
-		return needed, fmt.Errorf("failed to read the WAL: %w", files.InObsolete)
+	var from uint64
+	for _, m := range marks {
+		from = max(from, m.Index)
 	}
-	for _, e := range files.Log.Entries {
-		of, err := needs(e)
-		if err != nil {
-			return needed, err
+	_, err = wal.Records(dir, wal.Options{Logger: o.File.Logger}, func(r wal.Record) error {
+		if r.Entry == nil || r.Entry.GetIndex() <= from {
+			return nil
 		}
+		of, err := needs(r.Entry)
 		needed = needed.max(of)
-	}
-	return needed, nil
+		return err
+	})
+	return needed, err
 }
 
 func (o *Options) force(b *backend.Backend) error {

@@ -144,7 +144,7 @@ func (s *survivor) read(o Options) error {
 		return errWALChanged
 	}
 	if err := s.chooseLog(); err != nil {
-		return s.damaged(err)
+		return s.mismatched(err)
 	}
 	if s.end.Term <= membership.BootstrapTerm && s.revision() == 0 {
 		return fmt.Errorf("the member in %s has no data: it is new, or it lost its data and has not caught up; "+
@@ -154,6 +154,20 @@ func (s *survivor) read(o Options) error {
 		return fmt.Errorf("read %s: %w", s.files.DB.Path, err)
 	}
 	return nil
+}
+
+// mismatched adds the next step to an error of chooseLog. A salvage must not combine a backup with another WAL: it would replay that
+// over the restored keys.
+func (s *survivor) mismatched(err error) error {
+	if found, ok := errors.AsType[*stopped.Mismatch](err); ok {
+		switch found.Kind {
+		case stopped.BackupInPlace:
+			return fmt.Errorf("%w. Put the original database back, or restore that file with `quoinutl snapshot restore`", err)
+		case stopped.LogBeforeRestore:
+			return fmt.Errorf("%w. Specify the WAL that the restore has written, or restore again with this member's --wal-dir", err)
+		}
+	}
+	return s.damaged(err)
 }
 
 // verify checks every page of a database.

@@ -51,7 +51,7 @@ func compareURLs(a, b []string, resolve resolver) (difference, err error) {
 	var differing []string
 	for _, u := range a {
 		own, err := resolvedForms(u, resolve)
-		if err != nil {
+		if err != nil && len(differing) == 0 { // after a difference, the other URLs only improve its message
 			return nil, err
 		}
 		if i := slices.IndexFunc(unpaired, func(other []string) bool { return intersect(own, other) }); i >= 0 {
