@@ -220,7 +220,7 @@ func (s *Server) start(o Options) error {
 	err = s.startMember(member.Options{
 		Config: s.cfg, Logger: s.logger, PeerTLS: s.certs.Dialer, Fatal: s.fail, FS: s.fs, Restarted: o.Restarted,
 		Memory: s.limits.memory, ForwardConnections: s.limits.forwards, Repairs: s.repairs, Context: o.Context, Auto: s.auto,
-		Tasks: s.tasks, PeerSecured: s.certs.TrackDialed, Lock: s.lock, Saturated: new(leadership.Load).Saturated,
+		Tasks: s.tasks, PeerSecured: s.certs.TrackDialed, Lock: s.lock, Load: new(leadership.LoadGauge).Take,
 	})
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/consensus/peer"
 	"quoin.dev/server/internal/consensus/raftnode"
 )
@@ -115,8 +116,9 @@ func TestSaturatedLeaderStaysUntilItIsLateWithoutThatExcuse(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w, c := NewWithT(t), newTrio(t, nil)
 		var saturated atomic.Bool
+		load := func() leadership.Load { return leadership.Load{MilliCPU: 2000, CPUs: 2, Queues: saturated.Load()} }
 		for i, cfg := range c.cfgs {
-			c.attach(i, startWith(t, Options{Config: cfg, Saturated: saturated.Load}))
+			c.attach(i, startWith(t, Options{Config: cfg, Load: load}))
 		}
 		time.Sleep(settled)
 		old := c.awaitLeader(t)

@@ -19,6 +19,7 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/cluster/autocluster"
+	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/consensus/peer"
 	"quoin.dev/server/internal/data/datadir"
 	"quoin.dev/server/internal/data/store"
@@ -55,9 +56,9 @@ type Options struct {
 	ForwardConnections int
 	// WALSegmentBytes and PendingBytes let tests lower the size of a WAL segment and of the database's write buffer. 0 is the default.
 	WALSegmentBytes, PendingBytes int64
-	// Saturated reports whether the process has had more work than CPU since the last call. A leader does not hand over for the delays
-	// that this causes. nil means never, so that the member's behavior does not depend on the machine.
-	Saturated func() bool
+	// Load returns that of the process since the last call. A leader does not hand over for the delays that its own work causes.
+	// nil means idle, so that the member's behavior does not depend on the machine.
+	Load func() leadership.Load
 	// Repairs records damage and the progress of repairs. It may be shared with later starts of the same member, or be nil.
 	Repairs *repair.Tracker
 	// Tasks shows the progress of long operations, from the load of the database on. nil only logs it.
@@ -103,6 +104,9 @@ type Member struct {
 func Start(o Options) (*Member, error) {
 	o.Resolver = cmp.Or(o.Resolver, net.DefaultResolver)
 	o.Context = cmp.Or(o.Context, context.Background())
+	if o.Load == nil {
+		o.Load = func() leadership.Load { return leadership.Load{} }
+	}
 	if (o.Auto != nil) != (o.Config.Cluster.InitialClusterState == config.ClusterStateAuto) {
 		return nil, errors.New("member: --initial-cluster-state=auto requires package embed")
 	}

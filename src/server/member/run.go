@@ -128,6 +128,7 @@ func (m *Member) monitorLinks() {
 	m.Handover.Run(leadership.MonitorDeps{
 		Logger: m.logger, Stopper: m.stopper, Topology: m.Topology, Node: m.Node, ProbeEvery: m.transport.ProbeEvery,
 		Slowest: func() time.Duration { return max(m.Meter.Node.SlowestCommit.Take(), m.reads.Slowest.Take()) },
+		Load:    m.load,
 		Busy:    m.busy,
 		Fit: func() bool {
 			return m.Health.Check(health.Ready|health.Vote|health.Lead) == nil && m.Node.SlowWrite(time.Now()) == 0
@@ -135,12 +136,11 @@ func (m *Member) monitorLinks() {
 	})
 }
 
-// busy reports whether the member has more work than CPU, or a job that may take all of its CPU or network.
+// busy reports whether the member has a job that may take all of its CPU or network.
 func (m *Member) busy() (busy bool) {
-	saturated := m.saturated != nil && m.saturated()
 	m.Store.TryView(func(s *apply.State, b *backend.Backend) { busy = s.KV.Compacting() || b.Defragmenting() })
 	snapshots := m.Snapshots.Status()
-	return busy || saturated || snapshots.Sending > 0 || snapshots.Reading > 0
+	return busy || snapshots.Sending > 0 || snapshots.Reading > 0
 }
 
 func (m *Member) syncWALBound() {

@@ -47,8 +47,7 @@ type baseLayer struct {
 	shares  memlimit.Shares
 	aside   *aside.Store
 	reserve *reserve
-
-	saturated func() bool // may be nil
+	load    func() leadership.Load
 
 	network   peer.Config
 	peers     peerhttp.Client
@@ -97,7 +96,7 @@ func newBaseLayer(o Options, up *hooks) baseLayer {
 		shares:        shares,
 		aside:         setAside,
 		reserve:       newReserve(o, setAside),
-		saturated:     o.Saturated,
+		load:          o.Load,
 		network:       network,
 		peers:         peerhttp.Client{HTTP: &http.Client{Transport: peer.NewRoundTripper(network)}},
 		forwarder:     peerhttp.Client{HTTP: &http.Client{Transport: peer.NewRoundTripper(forwarding)}},

@@ -6,18 +6,35 @@ import (
 	"time"
 )
 
-// A process is saturated if it uses at least one part in minCPUParts of its CPUs, and at least one in queuedParts of its goroutines
-// wait for queueDelay before they run. A process that the host starves or pauses has such waits without using the CPU. One that is
-// merely well used has no such waits.
 const (
-	minCPUParts = 8
+	// Goroutines queue if one in queuedParts waits for queueDelay before it runs.
 	queuedParts = 100
 	queueDelay  = 2 * time.Millisecond
+
+	// A process has a substantial share if it uses one part in substantialParts of its CPUs, or busierFactor times as much as each peer.
+	substantialParts = 8
+	busierFactor     = 2
+	// idleMilliCPU is more than an idle member uses. Reports omit a use below it, so that they do not change.
+	idleMilliCPU = 30
 )
 
-// Load tells whether this process is saturated by its own work. Another leader would then fare no better. The zero value is ready to
-// use, by one goroutine.
-type Load struct{ last loadSample }
+// Load is how busy a process has been for a while.
+type Load struct {
+	MilliCPU int  // what it has used, in thousandths of a CPU
+	CPUs     int  // what it may use
+	Queues   bool // its goroutines have had to wait for a CPU
+}
+
+// saturated reports whether the process is late by its own work, so that another leader would fare no better. One that is starved or paused
+// queues too, but gets little done. On a host where every process gets little, the comparison with the busiest peer still tells.
+func (l Load) saturated(peerMilliCPU int) bool {
+	ofOwnCPUs := l.MilliCPU >= 1000*l.CPUs/substantialParts
+	ofPeers := l.MilliCPU >= busierFactor*max(peerMilliCPU, idleMilliCPU)
+	return l.Queues && (ofOwnCPUs || ofPeers)
+}
+
+// LoadGauge measures the Load of this process. The zero value is ready to use, by one goroutine.
+type LoadGauge struct{ last loadSample }
 
 // loadSample holds totals since the start of the process.
 type loadSample struct {
@@ -26,17 +43,18 @@ type loadSample struct {
 	scheduled, queued uint64 // goroutines that have started to run, and those of them that waited for queueDelay
 }
 
-// Saturated reports on the time since the last call.
-func (l *Load) Saturated() bool {
-	before := l.last
-	l.last = sampleLoad()
-	return saturated(before, l.last, runtime.GOMAXPROCS(0))
-}
-
-func saturated(before, after loadSample, cpus int) bool {
-	usesCPU := after.cpu-before.cpu >= after.at.Sub(before.at)/minCPUParts*time.Duration(cpus)
-	queues := (after.queued-before.queued)*queuedParts > after.scheduled-before.scheduled
-	return !before.at.IsZero() && usesCPU && queues
+// Take returns the Load since the last call.
+func (g *LoadGauge) Take() Load {
+	before, after := g.last, sampleLoad()
+	g.last = after
+	if before.at.IsZero() {
+		return Load{}
+	}
+	return Load{
+		MilliCPU: int(1000 * (after.cpu - before.cpu) / max(after.at.Sub(before.at), 1)),
+		CPUs:     runtime.GOMAXPROCS(0),
+		Queues:   (after.queued-before.queued)*queuedParts > after.scheduled-before.scheduled,
+	}
 }
 
 func sampleLoad() loadSample {

@@ -34,7 +34,9 @@ type MonitorDeps struct {
 	ProbeEvery func(time.Duration)
 	// Slowest returns the longest wait for a commit or a read index since the last call.
 	Slowest func() time.Duration
-	// Busy reports whether this member's own work since the last call could explain that it responds late.
+	// Load returns that of the process since the last call.
+	Load func() Load
+	// Busy reports whether this member has a job that could explain that it responds late.
 	Busy func() bool
 	// Fit reports whether this member could take over as the leader.
 	Fit func() bool
@@ -49,10 +51,10 @@ type Monitor struct {
 	news          chan struct{} // capacity 1: a token means that some member has found a probe late
 
 	// Only Run uses these.
-	term       uint64
-	led        int // rounds of this term since the last attempt to hand over
-	calm       int // see Report.Calm
-	slowRounds int // for how many more rounds a slow request is a reason to probe
+	term           uint64
+	led            int // rounds of this term since the last attempt to hand over
+	calm, milliCPU int // as in Report
+	slowRounds     int // for how many more rounds a slow request is a reason to probe
 
 	mu       sync.Mutex // guards the rest; no other lock is taken under it
 	probes   map[uint64]*probes
@@ -159,15 +161,25 @@ func (m *Monitor) Run(d MonitorDeps) {
 
 func (m *Monitor) endRound(d MonitorDeps) {
 	m.led++
-	m.calm = min(m.calm+1, recentRounds)
-	if d.Busy() {
-		m.calm = 0
-	}
 	m.slowRounds = max(m.slowRounds-1, 0)
-	leader, slowest := d.Node.Leader(), d.Slowest()
+	leader, slowest, load, busy := d.Node.Leader(), d.Slowest(), d.Load(), d.Busy()
+	m.milliCPU = 0
+	if load.MilliCPU > idleMilliCPU {
+		m.milliCPU = load.MilliCPU
+	}
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	busiestPeer := 0
+	for _, r := range m.received {
+		if time.Since(r.at) < heardRounds*m.round {
+			busiestPeer = max(busiestPeer, r.MilliCPU)
+		}
+	}
+	m.calm = min(m.calm+1, recentRounds)
+	if busy || load.saturated(busiestPeer) {
+		m.calm = 0
+	}
 	for id, p := range m.probes {
 		p.endRound()
 		if id == leader && slowest >= m.margin+2*p.roundTrip() {
@@ -179,7 +191,7 @@ func (m *Monitor) endRound(d MonitorDeps) {
 // update renews this member's report and Ailing, and returns what the rule may know now.
 func (m *Monitor) update(d MonitorDeps) view {
 	now, handedOver := time.Now(), d.Node.LastHandover()
-	own := Report{Fit: d.Fit(), Calm: m.calm, Links: map[uint64]Link{}}
+	own := Report{Fit: d.Fit(), Calm: m.calm, MilliCPU: m.milliCPU, Links: map[uint64]Link{}}
 	v := view{
 		voters: d.Topology.Voters(), reports: map[uint64]Report{},
 		roundMS: int(m.round.Milliseconds()), marginMS: int(m.margin.Milliseconds()),

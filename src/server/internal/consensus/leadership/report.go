@@ -7,6 +7,8 @@ type Report struct {
 	Fit bool `json:"fit,omitempty"`
 	// Calm is the number of rounds, up to recentRounds, since the member's own work could last explain that it responds late.
 	Calm int `json:"calm,omitempty"`
+	// MilliCPU is Load.MilliCPU in the last round, or 0 if the member was about idle.
+	MilliCPU int `json:"cpu,omitempty"`
 	// Links describes the other voters.
 	Links map[uint64]Link `json:"links,omitempty"`
 	// Moves holds the age in minutes of each recent automatic handover in the cluster, by the term that it ended.
