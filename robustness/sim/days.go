@@ -61,6 +61,9 @@ func (q *quiet) timeLapse(started, d time.Duration) bool {
 	for end := q.now() + d; q.now() < end; {
 		simruntime.Patched.Skip(max(0, step-(q.now()-started)%step-rand.N(margin)))
 		time.Sleep(time.Nanosecond) // the skip happens here
+		for _, m := range q.healthy {
+			m.pausedUntil = time.Now()
+		}
 		time.Sleep(2 * margin)
 		if q.failed() || !q.write(q.healthy) {
 			return false

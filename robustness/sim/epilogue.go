@@ -33,6 +33,8 @@ const (
 	Crashes Epilogue = "crashes"
 	// Stall lets a member get ahead of its disk while it serves clients, and then cuts the power.
 	Stall Epilogue = "stall"
+	// Handover gives the leader, a follower or all members one lasting fault, and expects a handover only in the first case.
+	Handover Epilogue = "handover"
 )
 
 const keyPrefix = "epilogue/"
@@ -57,6 +59,9 @@ func (w *world) playEpilogue() {
 	if kind == Growth && w.reconfigured() || kind == Fork && len(w.members()) < 3 {
 		kind = Disaster // it has already grown, or a majority would include every member
 	}
+	if kind == Handover && len(w.members()) < 3 {
+		kind = Quiet
+	}
 	for _, m := range w.members() {
 		// The checks of the run read the original volume and log.
 		m.swapVolume(m.copyVolume())
@@ -78,6 +83,8 @@ func (w *world) playEpilogue() {
 		w.playGrowth()
 	case Stall:
 		w.playStall()
+	case Handover:
+		w.playHandover()
 	}
 }
 

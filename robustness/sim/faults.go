@@ -40,6 +40,8 @@ var faults = map[string]fault{
 	"kill":       {run: kill},
 	"restart":    {run: restart},
 	"pause":      {run: pause},
+	"starve":     {run: starve},
+	"stutter":    {run: stutter},
 	"clock-step": {run: stepClock},
 
 	"power-cut":        {run: powerCut},
@@ -47,12 +49,15 @@ var faults = map[string]fault{
 	"flickering-power": {run: flickeringPower},
 	"cut-ahead":        {run: cutAhead, single: true, global: true},
 
-	"isolate":   {run: isolate},
-	"bridge":    {run: bridge, global: true},
-	"one-way":   {run: oneWay, global: true},
-	"slow-link": {run: slowLink, global: true},
-	"loss":      {run: loss, global: true},
-	"reset":     {run: reset, global: true},
+	"isolate":     {run: isolate},
+	"bridge":      {run: bridge, global: true},
+	"one-way":     {run: oneWay, global: true},
+	"slow-link":   {run: slowLink, global: true},
+	"loss":        {run: lose(maxLossPercent), global: true},
+	"loss-2":      {run: lose(2), global: true},
+	"loss-10":     {run: lose(10), global: true},
+	"broken-link": {run: breakLink, single: true, global: true},
+	"reset":       {run: reset, global: true},
 
 	"slow-disk":       {run: slowDisk, global: true},
 	"freeze-disk":     {run: freeze(wholeDisk)},
@@ -209,6 +214,7 @@ func pause(m *machine, s injection) {
 	}
 	p.Freeze()
 	p.leads = false
+	m.pausedUntil = extend(m.pausedUntil, s.duration)
 	s.hold(&p.pauses)
 	if p.pauses == 0 && m.process == p {
 		p.Resume()
@@ -268,12 +274,6 @@ func slowLink(m *machine, s injection) {
 	m.world.network.extra[m.host] -= extra
 }
 
-func loss(m *machine, s injection) {
-	m.world.network.lossy[m.host]++
-	time.Sleep(s.duration)
-	m.world.network.lossy[m.host]--
-}
-
 // reset keeps breaking connections, which loses the messages in flight.
 func reset(m *machine, s injection) {
 	w := m.world
@@ -283,6 +283,7 @@ func reset(m *machine, s injection) {
 			other = clientHost
 		}
 		w.network.Break(m.host, other)
+		w.network.noteImpaired(m.host, other, 0)
 	}
 }
 

@@ -65,6 +65,9 @@ type machine struct {
 	shown   int64                // the highest revision that it has reported
 	id      uint64               // the member ID of its last process
 
+	pausedUntil time.Time // the end of its last pause
+	handovers   int       // number of those that it has begun for lateness or a broken link
+
 	process *process // nil while it is down
 	holds   int      // number of faults that keep it down
 	faults  int      // number of active faults of the plan
@@ -94,7 +97,8 @@ func (m *machine) createLog(name string) {
 	format.EncodeTime = func(_ time.Time, out zapcore.PrimitiveArrayEncoder) { // without the clock's offset
 		out.AppendString(m.world.began.Add(m.world.now()).UTC().Format("2006-01-02T15:04:05.000000Z"))
 	}
-	m.logger = zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(format), file, zap.DebugLevel), zap.Hooks(func(e zapcore.Entry) error {
+	core := handoverLog{zapcore.NewCore(zapcore.NewJSONEncoder(format), file, zap.DebugLevel), m}
+	m.logger = zap.New(core, zap.Hooks(func(e zapcore.Entry) error {
 		m.checkVote(e.Message)
 		if m.onLog != nil {
 			m.onLog(e.Message)

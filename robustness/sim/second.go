@@ -21,7 +21,7 @@ const (
 )
 
 // Epilogues lists all epilogues, first and second.
-var Epilogues = []Epilogue{Disaster, Fork, Quiet, Growth, Crashes, Stall, OneWrong, PassedOn, TwoWrong, ForgottenFlags, MixedRestore}
+var Epilogues = []Epilogue{Disaster, Fork, Quiet, Growth, Crashes, Stall, Handover, OneWrong, PassedOn, TwoWrong, ForgottenFlags, MixedRestore}
 
 // secondVoters is the size of the cluster in a second epilogue. With three, a single copy decides each vote.
 const secondVoters = 3

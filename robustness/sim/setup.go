@@ -24,6 +24,8 @@ type Setup struct {
 	MemoryBytes int64
 	// WaitsForSync turns the feature gate ApplyBeforeSync off.
 	WaitsForSync bool
+	// KeepsLeader turns the feature gate LeaderHandover off.
+	KeepsLeader bool
 	// Latency is the mean one-way delay of the network, and Sync the mean duration of an fsync.
 	Latency, Sync time.Duration
 	// RoundTrip is the highest round-trip time that distance adds between two members.
@@ -68,6 +70,9 @@ func (s Setup) sendsSnapshots() bool {
 	has := func(flag string) bool { return slices.Contains(s.Flags, flag) }
 	return s.Members >= 3 && (has("--snapshot-count=7") || has("--snapshot-count=30")) && !has("--snapshot-catchup-entries=50")
 }
+
+// suitsAilments reports whether a leader can hand over, and whether a run that waits for that is cheap enough.
+func (s Setup) suitsAilments() bool { return s.Members >= 3 && s.Members <= 5 && !s.slow() && !s.Bulk }
 
 // tinyBudgetBytes is below the smallest real memory budget.
 const tinyBudgetBytes = 4 << 20
@@ -138,6 +143,12 @@ func SetupOf(p *plan.Plan) Setup {
 	}
 	if r.IntN(4) == 0 {
 		s.Flags = append(s.Flags, "--feature-gates=LeaseCheckpoint=true")
+	}
+	if s.KeepsLeader = r.IntN(8) == 0; s.KeepsLeader {
+		s.Flags = append(s.Flags, "--feature-gates=LeaderHandover=false")
+	}
+	if r.IntN(8) == 0 && s.suitsAilments() {
+		s.Epilogue = Handover
 	}
 	s.Second = drawSecond(p.Seed, s)
 	return s
@@ -270,10 +281,21 @@ func NewPlan(seed uint64) *plan.Plan {
 	if s.Bulk {
 		kinds = append(kinds, "slow-disk", "slow-disk")
 	}
+	var begin time.Duration
+	if r.IntN(4) == 0 && s.suitsAilments() {
+		// A handover needs seconds without an election. The other faults wait for about that long, and then hit during and after it.
+		const at = 2 * sampleInterval // a sample must have shown who leads
+		alone := pick(r, 3*time.Second, 5*time.Second, 7*time.Second)
+		begin = at + alone
+		p.Steps = append(p.Steps, plan.Step{
+			At: plan.Duration(at), For: plan.Duration(alone + 6*time.Second), Fault: pick(r, ailments...), Victims: "leader",
+		})
+	}
 	for range 1 + r.IntN(int(2*span/time.Second)) {
 		longest := pick(r, 100*time.Millisecond, time.Second, 3*time.Second, 7*time.Second)
 		p.Steps = append(p.Steps, plan.Step{
-			At: plan.Duration(r.Int64N(int64(s.stretch(span)))), For: plan.Duration(1 + r.Int64N(int64(s.stretch(longest)))),
+			At:    plan.Duration(begin) + plan.Duration(r.Int64N(int64(s.stretch(span)))),
+			For:   plan.Duration(1 + r.Int64N(int64(s.stretch(longest)))),
 			Fault: pick(r, kinds...), Victims: pick(r, roles...),
 		})
 	}

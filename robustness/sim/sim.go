@@ -47,6 +47,7 @@ type world struct {
 	ended      bool // the record is complete
 	mayFork    bool // an epilogue has replaced volumes, so members may have different histories
 	twoIDs     bool // volumes were replaced after a membership change, so members may have different cluster IDs
+	allAil     bool // an epilogue has given all members the same fault
 	unchecked  bool // the run has reached a limit beyond which no check applies
 	puts       int  // number of keys that the epilogue has used
 
@@ -106,6 +107,8 @@ func Run(t *testing.T, p *plan.Plan, dir string) *history.Record {
 			Check: checkResponsive, What: "A member with a frozen disk serves every request promptly.",
 			Judged: fmt.Sprintf("%d requests", w.responsiveRequests),
 		}, history.Verdict{
+			Check: checkHandover, What: "A leader that alone has a lasting fault hands over.", Judged: "the handover epilogue",
+		}, history.Verdict{
 			Check: checkReadiness, What: "A member is not ready below a revision that it has shown.", Judged: "each start",
 		}, history.Verdict{
 			Check: checkDiscard, What: "A member discards its data only if the others agree on keys and state.", Judged: "each repair",
@@ -120,7 +123,7 @@ func Run(t *testing.T, p *plan.Plan, dir string) *history.Record {
 		Check: "recovery", What: "Without faults every member serves, and maintenance completes.",
 		Judged: fmt.Sprintf("%d members", len(w.members())),
 	}, history.Verdict{
-		Check: checkJustified, What: "No alarm, refusal or repair happens without a fault that justifies it.",
+		Check: checkJustified, What: "No alarm, refusal, repair or handover happens without a fault that justifies it.",
 		Judged: fmt.Sprintf("%d samples", len(w.record.States)),
 	}, history.Verdict{
 		Check: checkWriteAhead, What: "No vote, database or snapshot is ahead of the synced WAL.", Judged: "each vote and power cut",

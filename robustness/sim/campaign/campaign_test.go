@@ -78,7 +78,10 @@ func TestShrinkKeepsTheFaultThatMatters(t *testing.T) {
 const mutantSeeds = 5000
 
 // epilogues names the epilogue that exposes each of the rarest mutants. Running the other seeds too could take an hour.
-var epilogues = map[string]sim.Epilogue{"defrag-drops-batch": sim.Quiet, "outsider-stops-majority": sim.Fork}
+var epilogues = map[string]sim.Epilogue{
+	"defrag-drops-batch": sim.Quiet, "outsider-stops-majority": sim.Fork,
+	"late-leader-stays": sim.Handover, "equally-late-leader-yields": sim.Handover,
+}
 
 // plansFor returns the plans in which to search for a mutant.
 func plansFor(m mutants.Mutant) (plans []*plan.Plan) {
