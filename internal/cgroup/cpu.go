@@ -3,6 +3,7 @@ package cgroup
 import (
 	"errors"
 	"fmt"
+	"os/exec"
 	"path/filepath"
 	"time"
 )
@@ -35,4 +36,44 @@ func (g *Group) CPUPeriods() (all, throttled int64, err error) {
 	all, allErr := readKey(stat, "nr_periods")
 	throttled, err = readKey(stat, "nr_throttled")
 	return all, throttled, errors.Join(allErr, err)
+}
+
+// Starve sets a quota, and starts a busy loop in the group that uses it up. The group's other processes then run for only that part of
+// each period, however little they need. end reverts both, and fails unless the group was throttled in at least a quarter of the periods.
+func (g *Group) Starve(percent int) (end func() (evidence string, err error), err error) {
+	verify, err := g.WatchThrottling()
+	if err != nil {
+		return nil, err
+	}
+	if err := g.LimitCPU(percent); err != nil {
+		return nil, err
+	}
+	line := g.Command(0, "/bin/sh", "-c", `while kill -0 "$PPID"; do :; done`) // It also ends if this process is killed.
+	loop := exec.Command(line[0], line[1:]...)
+	if err := loop.Start(); err != nil {
+		return nil, errors.Join(err, g.LimitCPU(0))
+	}
+	return func() (string, error) {
+		evidence, err := verify()
+		err = errors.Join(err, loop.Process.Kill(), g.LimitCPU(0))
+		_ = loop.Wait() // It was killed.
+		return evidence, err
+	}, nil
+}
+
+// WatchThrottling returns a function that fails unless the group has since been throttled in at least a quarter of the periods.
+func (g *Group) WatchThrottling() (verify func() (evidence string, err error), err error) {
+	allBefore, throttledBefore, err := g.CPUPeriods()
+	if err != nil {
+		return nil, err
+	}
+	return func() (string, error) {
+		all, throttled, err := g.CPUPeriods()
+		all, throttled = all-allBefore, throttled-throttledBefore
+		evidence := fmt.Sprintf("throttled in %d of %d periods", throttled, all)
+		if err == nil && (throttled == 0 || 4*throttled < all) {
+			err = errors.New(evidence)
+		}
+		return evidence, err
+	}, nil
 }
