@@ -12,6 +12,7 @@ import (
 	"quoin.dev/quoin/internal/launch"
 	"quoin.dev/quoin/internal/link"
 	"quoin.dev/quoin/internal/loopdisk"
+	"quoin.dev/quoin/internal/loopnet"
 	"quoin.dev/quoin/tools/bench/load"
 	"quoin.dev/quoin/tools/bench/proc"
 )
@@ -37,6 +38,7 @@ type member struct {
 	cgroup   *cgroup.Group
 	throttle *loopdisk.Throttle // has the same cgroup
 	peerLink *link.Link
+	host     *loopnet.Host
 }
 
 // newMember prepares a server in a new directory, and does not start it. Its ports are reserved until ctx is done.

@@ -82,6 +82,9 @@ const (
 	metricMissedEvents metric = "missed_events" // of puts that succeeded
 	metricEndedWatches metric = "ended_watches" // streams that the member ended
 
+	// In the ailing rows, the measured time starts 10 s after the fault.
+	metricFailedInGrace metric = "failed_first_10s"
+
 	// In the throttle rows, a request is a small put or get.
 	metricRequestP99   metric = "request_p99_ms"
 	metricRequestMax   metric = "request_max_ms"

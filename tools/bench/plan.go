@@ -46,7 +46,8 @@ func (s *scene) name() string {
 
 func allScenes(keys int64) []scene {
 	return slices.Concat(withTLS(slices.Concat(requestScenes(), toolScenes(), deployedScenes())), failoverScenes(), cloudScenes(),
-		[]scene{kubeScene()}, slowDiskScenes(), throttleScenes(), badScenes(), overloadScenes(keys), []scene{costScene(), largeScene(), backupScene(keys)})
+		[]scene{kubeScene()}, slowDiskScenes(), throttleScenes(), badScenes(), ailingScenes(), overloadScenes(keys),
+		[]scene{costScene(), largeScene(), backupScene(keys)})
 }
 
 // selectRows drops the rows that -rows does not name.

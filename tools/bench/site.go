@@ -17,6 +17,7 @@ import (
 	"quoin.dev/quoin/internal/launch"
 	"quoin.dev/quoin/internal/link"
 	"quoin.dev/quoin/internal/loopdisk"
+	"quoin.dev/quoin/internal/loopnet"
 	"quoin.dev/quoin/internal/slowsync"
 	"quoin.dev/quoin/tools/bench/load"
 )
@@ -34,6 +35,8 @@ type site struct {
 	syncFloor   time.Duration // a fixed delay of each sync, in addition to SyncDelay
 	logOnDisk   bool          // the server log is on the member's own disk
 	throttled   bool          // the row itself limits the disk
+	cpuQuota    bool          // the row limits the CPU time; it excludes a cap and a memory limit
+	ownAddress  bool          // for peer traffic, so that the row can drop packets; it excludes relays between members
 	countPeers  bool          // PeerRTT implies it
 	balanced    bool          // clients use a load balancer at their end of the link
 	memoryBytes int64
@@ -71,7 +74,7 @@ func dropUnsupported(o *options, dir string, scenes []scene) (kept []scene, note
 			tried[needs] = needs.try(filepath.Join(dir, "trial"))
 		}
 		if err := tried[needs]; err != nil {
-			notes = append(notes, fmt.Sprintf("skipped %s, whose disk or memory limit needs root on Linux: %v", s.name(), err))
+			notes = append(notes, fmt.Sprintf("skipped %s, whose disk, cgroup or address needs root on Linux: %v", s.name(), err))
 		} else {
 			kept = append(kept, s)
 		}
@@ -170,12 +173,17 @@ func (m *member) balance(ctx context.Context) (err error) {
 	return nil
 }
 
-// confined has a key for each *member that may have a disk or a cgroup.
+// confined has a key for each *member that may have a disk, a cgroup or an address.
 var confined sync.Map
 
-// confine creates the member's disk and cgroup.
+// confine creates the member's address, disk and cgroup.
 func (m *member) confine() (err error) {
 	confined.Store(m, nil)
+	if m.site.ownAddress {
+		if err := m.assignAddress(); err != nil {
+			return err
+		}
+	}
 	if m.site.ownDisk() {
 		if m.disk, err = loopdisk.Mount(filepath.Join(m.dir, "disk")); err != nil {
 			return err
@@ -186,6 +194,12 @@ func (m *member) confine() (err error) {
 		}
 	}
 	switch {
+	case m.site.cpuQuota && m.site.capped():
+		return errors.New("a CPU quota cannot be combined with a capped disk")
+	case m.site.cpuQuota:
+		if m.cgroup, err = cgroup.NewForCPU(0); err != nil {
+			return err
+		}
 	case m.site.capped():
 		if m.throttle, err = m.disk.NewThrottle(m.site.memoryBytes); err != nil {
 			return err
@@ -202,6 +216,19 @@ func (m *member) confine() (err error) {
 	return m.capDisk(m.site)
 }
 
+// assignAddress makes the member accept and open its peer connections on an address of its own.
+func (m *member) assignAddress() (err error) {
+	if m.site.PeerRTT > 0 {
+		return errors.New("packet loss cannot be combined with -peer-rtt")
+	}
+	if m.host, err = loopnet.NewHost(); err != nil {
+		return err
+	}
+	m.PeerURL = strings.Replace(m.PeerURL, "127.0.0.1", m.host.IP, 1)
+	m.Flags = append(m.Flags, "--feature-gates=SetMemberLocalAddr=true")
+	return nil
+}
+
 // capDisk changes the caps of a capped disk to those of s.
 func (m *member) capDisk(s site) error {
 	if m.throttle == nil {
@@ -211,7 +238,7 @@ func (m *member) capDisk(s site) error {
 	return m.throttle.LimitIO(cgroup.IOLimit{Read: each, Write: each})
 }
 
-// removeAll deletes a directory, and first the processes, cgroups and disks of the members in it.
+// removeAll deletes a directory, and first the processes, cgroups, disks and addresses of the members in it.
 func removeAll(dir string) (err error) {
 	for key := range confined.Range {
 		m := key.(*member)
@@ -225,6 +252,9 @@ func removeAll(dir string) (err error) {
 		}
 		if m.disk != nil {
 			err = errors.Join(err, m.disk.Unmount())
+		}
+		if m.host != nil {
+			err = errors.Join(err, m.host.Remove())
 		}
 	}
 	return errors.Join(err, os.RemoveAll(dir))

@@ -106,6 +106,17 @@ var tables = []table{
 			of("bad-kube-disk-leader", "the leader's disk hangs"),
 		},
 	},
+	{marker: "ailing-leader", title: "the leader", columns: []column{
+		{title: "put p99, ms", metric: p99.metric}, {title: "get p99, ms", metric: "get_p99_ms"}, failed,
+		{title: "failed in the first 10 s", metric: "failed_first_10s"}, {title: "new terms", metric: "new_terms", sense: neutral},
+	}, lines: []line{
+		of("ailing-healthy", "is healthy"),
+		of("ailing-loss-2", "loses 2% of its packets"),
+		of("ailing-loss-10", "loses 10% of its packets"),
+		of("ailing-cpu", "has a tenth of a CPU"),
+		of("ailing-pause", "pauses for 0.5 s in every second"),
+		of("ailing-link", "cannot reach the client's member"),
+	}},
 	{marker: "slow-disk", title: "the client's member", columns: []column{
 		failed, {title: "put p99, ms", metric: p99.metric}, {title: "get p99, ms", metric: "get_p99_ms"},
 		{title: "watch lag p99, ms", metric: "watch_lag_p99_ms"}, busy, memory,
