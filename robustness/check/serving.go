@@ -23,7 +23,7 @@ const (
 )
 
 // clusterWideFaults are the fault kinds that can affect members other than their targets, because any member may need the degraded links.
-var clusterWideFaults = []string{"bridge", "delay", "loss", "slow-link", "reset", "flap"}
+var clusterWideFaults = []string{"bridge", "broken-link", "delay", "loss", "slow-link", "reset", "flap"}
 
 // hangFaults are the fault kinds under which a member must report that it is not ready, and give up leadership.
 var hangFaults = []string{"freeze-disk", "freeze-wal"}

@@ -4,6 +4,7 @@ package fault
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,6 +21,7 @@ var networkKinds = []Kind{
 	{Name: "mute", What: "drops packets from the targets to other members (one-way partition)", inject: cut(outgoing)},
 	{Name: "deaf", What: "drops packets from other members to the targets (one-way partition)", inject: cut(incoming)},
 	{Name: "bridge", What: "partitions the cluster into two halves that can both reach only the target", inject: cut(bridge)},
+	{Name: "broken-link", What: "partitions the target from one other member", inject: breakLink},
 	{Name: "flap", What: "repeatedly partitions and reconnects the targets", inject: flap},
 	{Name: "delay", What: "delays packets between the targets and other members", Usual: 100, Unit: "ms", inject: links(func(amount int) netfault.Condition {
 		return netfault.Condition{Delay: time.Duration(amount) * time.Millisecond, Jitter: time.Duration(amount) * time.Millisecond / 5}
@@ -78,6 +80,17 @@ func splitLinks(all, victims []*cluster.Member) (links []netfault.Link) {
 func bridge(all, victims []*cluster.Member) (links []netfault.Link) {
 	rest := slices.DeleteFunc(slices.Clone(all), func(m *cluster.Member) bool { return m == victims[0] })
 	return splitLinks(rest, rest[:len(rest)/2])
+}
+
+// breakLink cuts the links between the first victim and a random other member.
+func breakLink(_ context.Context, i *Injection) error {
+	links := outgoing(i.Cluster.Members(), i.Victims[:1])
+	if len(links) == 0 {
+		return errors.New("the cluster has only one member")
+	}
+	l := links[i.random.IntN(len(links))]
+	i.detail("%s and %s", l.From, l.To)
+	return i.condition(netfault.Both(l.From, l.To), netfault.Condition{Drop: true})
 }
 
 func cut(t topology) func(context.Context, *Injection) error {

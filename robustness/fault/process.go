@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/robustness/cluster"
 )
 
@@ -17,6 +18,7 @@ var processKinds = []Kind{
 	{Name: "kill", What: "kills the process (SIGKILL) and restarts it", inject: kill},
 	{Name: "stop", What: "stops the process gracefully (SIGTERM) and restarts it", inject: stop},
 	{Name: "pause", What: "pauses the process (SIGSTOP), so that it appears hung", inject: pause},
+	{Name: "stutter", What: "pauses the process and lets it run in turn, for the same time each", Usual: 500, Unit: "ms", inject: stutter},
 	{Name: "restart-storm", What: "repeatedly kills and restarts the process, including during startup", inject: restartStorm},
 }
 
@@ -79,6 +81,36 @@ func pause(ctx context.Context, i *Injection) error {
 		i.onHeal(func(ctx context.Context) error {
 			defer release()
 			return m.Resume(ctx)
+		})
+		return nil
+	})
+}
+
+// stutter has taken effect if the kernel has reported each victim as stopped at least twice.
+func stutter(ctx context.Context, i *Injection) error {
+	each := time.Duration(i.Step.Amount) * time.Millisecond
+	i.detail("%d %s", i.Step.Amount, i.Kind.Unit)
+	return i.each(func(m *cluster.Member) error {
+		release := i.claim(m)
+		var pauses atomic.Int64
+		i.onHeal(func(context.Context) error { release(); return nil })
+		i.addProof(func(context.Context) (string, error) {
+			if pauses.Load() < 2 {
+				return "", fmt.Errorf("%s was not paused repeatedly", m.Name)
+			}
+			return fmt.Sprintf("%s was paused %d times", m.Name, pauses.Load()), nil
+		})
+		i.background(context.WithoutCancel(ctx), func(ctx context.Context) error {
+			for {
+				if err := m.Pause(context.WithoutCancel(ctx)); err != nil {
+					return err
+				}
+				pauses.Add(1)
+				_ = sleep.For(ctx, each) // The process must resume in any case.
+				if err := m.Resume(context.WithoutCancel(ctx)); err != nil || sleep.For(ctx, each) != nil {
+					return err
+				}
+			}
 		})
 		return nil
 	})

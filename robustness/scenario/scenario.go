@@ -72,7 +72,7 @@ type Scenario struct {
 
 // All returns all scenarios in catalogue order, with defaults filled in.
 func All() []Scenario {
-	all := slices.Concat(processes(), networks(), disks(), damages(), losses(), services(), kinds(), proxies(), overloads())
+	all := slices.Concat(processes(), networks(), ailingLeaders(), disks(), damages(), losses(), services(), kinds(), proxies(), overloads())
 	for i := range all {
 		if all[i].Members == nil {
 			all[i].Members = []string{Quoin, Quoin, Quoin}
