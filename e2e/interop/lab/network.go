@@ -2,6 +2,7 @@ package lab
 
 import (
 	"context"
+	"math/rand/v2"
 	"net"
 	"regexp"
 	"strconv"
@@ -36,6 +37,13 @@ type Network struct {
 	members  []*Member
 	ids      sync.Map // the *Member of each hexadecimal ID
 	throttle atomic.Pointer[throttle]
+	loss     atomic.Pointer[loss]
+}
+
+type loss struct {
+	of      *Member
+	percent int
+	packets atomic.Int64
 }
 
 type throttle struct {
@@ -80,6 +88,17 @@ func (n *Network) Throttle(to *Member, bytesPerSecond int) (lift func() (bytes i
 	return func() int64 {
 		n.throttle.Store(nil)
 		return limit.bytes.Load()
+	}
+}
+
+// Lose simulates packet loss between a member and its peers, in both directions. As with TCP, a lost packet holds up its connection until
+// it is retransmitted. The returned function ends the loss, and reports how many packets were lost.
+func (n *Network) Lose(of *Member, percent int) (lift func() (packets int64)) {
+	l := &loss{of: of, percent: percent}
+	n.loss.Store(l)
+	return func() int64 {
+		n.loss.Store(nil)
+		return l.packets.Load()
 	}
 }
 
@@ -140,12 +159,29 @@ func (p *peerConn) pass(bytes int, direction func() (from, to *Member)) bool {
 			return false
 		}
 	}
+	p.awaitRetransmission()
 	_, to := direction()
 	if limit := n.throttle.Load(); limit != nil && limit.to == to {
 		time.Sleep(time.Duration(bytes) * time.Second / time.Duration(limit.bytesPerSecond))
 		limit.bytes.Add(int64(bytes))
 	}
 	return true
+}
+
+func (p *peerConn) awaitRetransmission() {
+	const firstTimeout, lastTimeout = 200 * time.Millisecond, 1600 * time.Millisecond
+	l := p.network.loss.Load()
+	if l == nil {
+		return
+	}
+	p.lookup.Do(p.findClient)
+	if l.of != p.server && l.of != p.client.Load() {
+		return
+	}
+	for timeout := firstTimeout; timeout <= lastTimeout && rand.IntN(100) < l.percent; timeout *= 2 {
+		l.packets.Add(1)
+		time.Sleep(timeout)
+	}
 }
 
 func (p *peerConn) blocked(direction func() (from, to *Member)) bool {

@@ -70,14 +70,19 @@ func (c *testCase) pickOperator(r *rand.Rand) {
 	}
 }
 
-// pickFault makes all faults equally likely. The choice of a throttled one has its own random source, so that the other cases do not
-// depend on the number of those faults.
+// pickFault makes all faults equally likely. The choices of a throttled one and of an ailment have their own random sources, so that the
+// other cases do not depend on the number of those faults.
 func pickFault(number int, r *rand.Rand) *fault {
-	const stream = 3 // any that leaves the fixed cases as they are
-	f := faults[r.IntN(len(faults))]
-	if i := rand.New(rand.NewPCG(uint64(number), stream)).IntN(len(faults) + len(throttledFaults)); i < len(throttledFaults) {
-		return throttledFaults[i]
+	const throttledStream, ailmentStream = 3, 5 // any that leave the fixed cases as they are
+	f, choices := faults[r.IntN(len(faults))], len(faults)
+	extend := func(stream uint64, more []*fault) {
+		choices += len(more)
+		if i := rand.New(rand.NewPCG(uint64(number), stream)).IntN(choices); i < len(more) {
+			f = more[i]
+		}
 	}
+	extend(throttledStream, throttledFaults)
+	extend(ailmentStream, ailments)
 	return f
 }
 

@@ -17,6 +17,7 @@ import (
 	"quoin.dev/pkg/testkit"
 	"quoin.dev/pkg/tlsfiles/certtest"
 	"quoin.dev/quoin/e2e/interop/lab"
+	"quoin.dev/quoin/internal/cgroup"
 	"quoin.dev/quoin/internal/loopdisk"
 )
 
@@ -40,6 +41,7 @@ type run struct {
 	network    *lab.Network
 	disk       *loopdisk.Disk // the victim's, if it can be frozen or throttled
 	throttle   *loopdisk.Throttle
+	cpu        *cgroup.Group // the victim's, if it can be starved
 	// direct has a connection to each member, which bypasses the clients' path.
 	direct []pb.KVClient
 	conns  []*grpc.ClientConn // those of direct

@@ -50,6 +50,12 @@
 // behind a load balancer recover up to reconnectTolerance later, because the members could not tell it from being cut off. And a call
 // that fails with etcd too may fail nine round trips later still, because it is redirected again on the new connection.
 //
+// # Ailments
+//
+// For 14 s, the victim loses 2% or 10% of its peer packets, has a tenth of a CPU, or pauses for 0.5 s in every second. Or one link of the
+// leader is broken. Peer traffic is relayed, so a lost packet is a delay of 200 ms or more, whatever retransmission timeout a server sets.
+// The tenth of a CPU is a cgroup's quota, which a busy loop uses up. Those cases are skipped without writable cgroups for memory and CPU.
+//
 // # Disks
 //
 // A slow disk delays each sync, and a frozen one blocks all writes. A throttled disk is a loop device with a limit on its bandwidth. With

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"quoin.dev/quoin/internal/cgroup"
 	"quoin.dev/quoin/internal/loopdisk"
 	"quoin.dev/quoin/internal/slowsync"
 )
@@ -55,4 +56,12 @@ func needThrottledDisks(t *testing.T) {
 	if err := loopdisk.CheckThrottle(); err != nil {
 		t.Skip(err)
 	}
+}
+
+func needCPUQuotas(t *testing.T) {
+	group, err := cgroup.NewForCPU(0)
+	if err != nil {
+		t.Skip(err)
+	}
+	must(t, group.Remove())
 }
