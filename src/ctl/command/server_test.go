@@ -72,13 +72,7 @@ func startServer(t *testing.T, opts ...grpc.ServerOption) *server {
 		t.Fatal(err)
 	}
 	s := &server{address: listener.Addr().String()}
-	g := grpc.NewServer(opts...)
-	pb.RegisterKVServer(g, s)
-	pb.RegisterMaintenanceServer(g, s)
-	pb.RegisterClusterServer(g, s)
-	pb.RegisterAuthServer(g, s)
-	pb.RegisterLeaseServer(g, s)
-	pb.RegisterWatchServer(g, s)
+	g := s.newGRPC(opts...)
 	done := make(chan error, 1)
 	go func() { done <- g.Serve(listener) }()
 	t.Cleanup(func() {
@@ -86,6 +80,17 @@ func startServer(t *testing.T, opts ...grpc.ServerOption) *server {
 		<-done
 	})
 	return s
+}
+
+func (s *server) newGRPC(opts ...grpc.ServerOption) *grpc.Server {
+	g := grpc.NewServer(opts...)
+	pb.RegisterKVServer(g, s)
+	pb.RegisterMaintenanceServer(g, s)
+	pb.RegisterClusterServer(g, s)
+	pb.RegisterAuthServer(g, s)
+	pb.RegisterLeaseServer(g, s)
+	pb.RegisterWatchServer(g, s)
+	return g
 }
 
 func (s *server) record(ctx context.Context, m proto.Message) {

@@ -40,6 +40,8 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 			"A finding gives the cause as the members see it, such as the last error of a peer connection or an expired peer\n" +
 			"certificate. A lost quorum is reported even if it prevents logging in. Suggested commands connect as this one did,\n" +
 			"and prompt for a password that was given as a flag.\n\n" +
+			"A member that responds late to its peers, or has a broken link to one, is reported as not fit to lead. This needs\n" +
+			"/metrics on the members' client URLs.\n\n" +
 			"If there is a quorum, the members' revisions are compared. Their hashes are compared if the database has at most\n" +
 			human.Bytes(probe.MaxHashBytes) + " in use and, with authentication enabled, the user has the root role. Otherwise a note gives the reason.\n\n" +
 			"If a member is overloaded or close to its quota, a finding names the top consumer. With authentication enabled, this\n" +

@@ -111,6 +111,8 @@ type Member struct {
 	Outvoted *Outvoted
 	// Tasks describes the progress of its long operations, such as a defragmentation.
 	Tasks string
+	// ShouldNotLead is "" unless a member reports that this one would hand over leadership.
+	ShouldNotLead HandoverReason
 }
 
 // Conditions says for each code, such as "rejoining", whether a member is in that condition.
@@ -189,6 +191,7 @@ func Judge(f Facts) Report {
 	an.checkData()
 	an.checkMoves()
 	an.checkNetwork()
+	an.checkLate()
 	for i := range r.Members {
 		an.checkMember(&r.Members[i])
 		if resize := r.Members[i].Resize; resize != "" {
@@ -248,6 +251,8 @@ type analyzer struct {
 	eligible  int  // those of them that are not repairing, rejoining or diverged
 	stalled   int  // voters that work, but whose disk no quorum can count on
 	explained bool // checkNetwork has found why members cannot connect
+
+	unfitEnds []uint64 // the members that a finding about a link has called not fit to lead
 }
 
 func (an *analyzer) addReason(v Verdict, format string, args ...any) {

@@ -46,6 +46,10 @@ func facts(text string) (f diagnosis.Facts) {
 				m.Disk = &diagnosis.SlowDisk{Entries: 12, Milliseconds: 204, Bytes: 2000, LimitBytes: 100e6}
 			case "absorbing":
 				m.Disk = &diagnosis.SlowDisk{Stalled: true, Entries: 12, Milliseconds: 2040, Bytes: 2000, LimitBytes: 100e6}
+			case "tardy":
+				m.ShouldNotLead = diagnosis.Late
+			case "cut":
+				m.ShouldNotLead = diagnosis.BrokenLink
 			case "timedout":
 				m.WriteTimedOut = true
 			case "nocommits":

@@ -200,7 +200,7 @@ func (an *analyzer) checkNetwork() {
 			if cause == "certificate-expired" && expired {
 				step = ""
 			}
-			an.addReason(level, "%s: %s.%s", an.facts.describeLinks(group), group[0].describe(), step)
+			an.addReason(level, "%s: %s.%s%s", an.facts.describeLinks(group), group[0].describe(), step, an.describeUnfitEnds(group))
 		}
 	}
 }

@@ -8,6 +8,7 @@
 // After the read, a round tests writes (quorum.go), compares the members' revisions (revisions.go) and hashes (hashes.go), and finds the
 // top consumers (usage.go). The causes of an outage come from the members' reports on their peer connections (details.go) and from their certificates
 // (peercertificates.go). If a lost quorum prevents the login, a round gathers what members report to any client (leaderless.go).
+// The members' metrics say which of them should not lead (handover.go).
 package probe
 
 import (
@@ -132,6 +133,7 @@ func (p *Prober) examine(f *diagnosis.Facts) {
 	reader, latency := p.probeQuorum(f)
 	p.awaitLinks(f)
 	p.probeEtcdLinks(f)
+	p.probeHandovers(f)
 	p.probePeerCertificates(f)
 	replicas := p.replicas(f)
 	f.Conflict = p.compareRevisions(replicas, reader, latency)
