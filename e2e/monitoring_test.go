@@ -126,6 +126,7 @@ var _ = Describe("monitoring", func() {
 		wanted := metricsIn(expressions())
 		Expect(len(wanted)).To(BeNumerically(">", 50))
 		delete(wanted, "quoin_tls_expiry_timestamp_seconds") // these ports are without TLS
+		delete(wanted, "quoin_member_should_not_lead")       // absent in a healthy cluster
 		// The commands of docs/continuous-backup.md check the metrics of quoin-backup.
 		maps.DeleteFunc(wanted, func(name string, _ bool) bool { return strings.HasPrefix(name, "quoin_backup_") })
 		expectMetrics(wanted, c.Members, "/metrics")

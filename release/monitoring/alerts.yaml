@@ -52,6 +52,18 @@ groups:
           summary: "Leader {{ $labels.instance }} is starved of CPU, or has a slow disk."
           runbook: >-
             If its log has "slow fdatasync", see QuoinSlowFsync. Otherwise give the member dedicated CPUs, or move other workloads away.
+            A quoin leader hands over on its own if another member would do better, unless its own load is the cause.
+
+      # Every member reports on every voter, and the series is absent while all is well. max_over_time bridges short gaps.
+      - alert: QuoinMemberShouldNotLead
+        expr: max by (job, member, reason) (max_over_time(quoin_member_should_not_lead[1m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Member {{ $labels.member }} of cluster {{ $labels.job }} is not fit to lead: {{ $labels.reason }}."
+          runbook: >-
+            Run `quoinctl status`, which names the member and says whether it still leads. If it is late, check its host for packet loss,
+            CPU throttling and pauses. For a broken link, check the network and the firewall between the peer ports of both ends.
 
       - alert: QuoinSlowFsync
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.1

@@ -53,6 +53,28 @@ tests:
           - {labels: '{alertname="QuoinCertificateEnds", instance="a"}', value: 1}
           - {labels: '{alertname="QuoinSlowFsync", instance="a"}', value: 1}
 
+  - name: members that should not lead
+    interval: 30s
+    input_series:
+      - {series: 'quoin_member_should_not_lead{job="quoin", instance="a", member="1", reason="late"}', values: '1x20 stale'}
+      - {series: 'quoin_member_should_not_lead{job="quoin", instance="b", member="1", reason="late"}', values: '1x20 stale'}
+      - {series: 'quoin_member_should_not_lead{job="quoin", instance="a", member="2", reason="broken_link"}', values: '1x20 stale'}
+      - {series: 'quoin_member_should_not_lead{job="brief", instance="c", member="3", reason="late"}', values: '_x7 1x5 stale'}
+      - {series: 'quoin_member_should_not_lead{job="gaps", instance="d", member="4", reason="late"}', values: '1x7 stale 1x11 stale'}
+    promql_expr_test:
+      - expr: count by (job, member, reason) (ALERTS{alertname="QuoinMemberShouldNotLead", alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: count by (job, member, reason) (ALERTS{alertname="QuoinMemberShouldNotLead", alertstate="firing"})
+        eval_time: 9m
+        exp_samples:
+          - {labels: '{job="quoin", member="1", reason="late"}', value: 1}
+          - {labels: '{job="quoin", member="2", reason="broken_link"}', value: 1}
+          - {labels: '{job="gaps", member="4", reason="late"}', value: 1}
+      - expr: ALERTS{alertname="QuoinMemberShouldNotLead"}
+        eval_time: 12m
+        exp_samples: []
+
   - name: memory
     interval: 1m
     input_series:

@@ -225,6 +225,10 @@ func TestThreeMembers(t *testing.T) {
 	awaitMetric(t, servers[at], BeNumerically(">", 0), "etcd_network_peer_received_bytes_total", "From", id(away))
 	awaitMetric(t, servers[at], 0, "quoin_raft_follower_lag_entries", "remote", id(other))
 	w.Expect(scrape(t, servers[other]).of("quoin_raft_follower_lag_entries")).To(BeEquivalentTo(-1), "only the leader knows")
+	for _, reason := range []string{"late", "broken_link", "unfit"} {
+		w.Expect(scrape(t, servers[other]).of("quoin_leader_handovers_total", "reason", reason)).To(BeNumerically(">=", 0),
+			"%s is exported before the first handover, so that increase sees that", reason)
+	}
 
 	gone := id(away)
 	servers[away].Stop()

@@ -44,8 +44,17 @@ groups:
           namespace: '@NAMESPACE@'
           severity: warning
         annotations:
-          runbook: If its log has "slow fdatasync", see QuoinSlowFsync. Otherwise give the member dedicated CPUs, or move other workloads away.
+          runbook: If its log has "slow fdatasync", see QuoinSlowFsync. Otherwise give the member dedicated CPUs, or move other workloads away. A quoin leader hands over on its own if another member would do better, unless its own load is the cause.
           summary: Leader {{ $labels.instance }} is starved of CPU, or has a slow disk.
+      - alert: QuoinMemberShouldNotLead
+        expr: max by (job, member, reason) (max_over_time(quoin_member_should_not_lead{job="@JOB@"}[1m])) > 0
+        for: 5m
+        labels:
+          namespace: '@NAMESPACE@'
+          severity: warning
+        annotations:
+          runbook: Run `quoinctl status`, which names the member and says whether it still leads. If it is late, check its host for packet loss, CPU throttling and pauses. For a broken link, check the network and the firewall between the peer ports of both ends.
+          summary: 'Member {{ $labels.member }} of cluster {{ $labels.job }} is not fit to lead: {{ $labels.reason }}.'
       - alert: QuoinSlowFsync
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job="@JOB@"}[5m])) > 0.1
         for: 10m

@@ -19,7 +19,9 @@ import (
 )
 
 // latencyAlerts match whenever the machine stalls.
-var latencyAlerts = []string{"QuoinSlowFsync", "QuoinDiskStalled", "QuoinSlowPeer", "QuoinSlowCalls", "QuoinLateHeartbeats"}
+var latencyAlerts = []string{
+	"QuoinSlowFsync", "QuoinDiskStalled", "QuoinSlowPeer", "QuoinSlowCalls", "QuoinLateHeartbeats", "QuoinMemberShouldNotLead",
+}
 
 // rule omits the field "for", so that an alert fires as soon as its condition holds.
 type rule struct{ Alert, Expr string }
