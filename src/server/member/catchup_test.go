@@ -61,7 +61,7 @@ func (c *trio) snapshotsUntilCaughtUp(t *testing.T) (sent uint64) {
 }
 
 func (m *Member) purgeWAL() (extraBytes int64) {
-	m.dir.PurgeWAL(m.retention.neededWAL())
+	m.dir.PurgeWAL(m.retention.NeededWAL())
 	return m.dir.ExtraWALBytes()
 }
 
@@ -90,7 +90,7 @@ func TestAbsentMemberGetsASnapshot(t *testing.T) {
 	}{
 		"it is cheaper": {60_000, func(*testing.T, *Member) {}},
 		"the disk is short": {10_000, func(_ *testing.T, m *Member) {
-			needed := m.retention.neededWAL()
+			needed := m.retention.NeededWAL()
 			needed.FreeBytes = math.MaxInt64
 			m.dir.PurgeWAL(needed)
 		}},
@@ -132,7 +132,7 @@ func TestWALIsNotKeptForAMemberThatIsBehindAllOfIt(t *testing.T) {
 		w := NewWithT(t)
 		c := withAbsentMember(t, 10_000)
 		m := c.members[c.awaitLeader(t)]
-		needed := m.retention.neededWAL()
+		needed := m.retention.NeededWAL()
 		needed.MaxBytes = m.purgeWAL() / 2
 		m.dir.PurgeWAL(needed)
 		w.Expect(m.dir.ExtraWALBytes()).To(BeNumerically(">", 0))

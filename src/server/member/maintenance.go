@@ -2,11 +2,8 @@ package member
 
 import (
 	"context"
-	"time"
 
 	pb "quoin.dev/api/etcdserverpb"
-
-	"quoin.dev/server/errs"
 )
 
 // Defragment returns free pages to the file system while the member serves. The work continues after ctx ends, because operators
@@ -20,26 +17,6 @@ func (m *Member) Defragment(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-}
-
-// AwaitDisk waits until the WAL has synced everything that is applied, and the database has no stalled flush. It polls, so a caller
-// that gives up leaves nothing behind. Errors: errs.ErrTimeout, errs.ErrStopped and that of ctx.
-func (m *Member) AwaitDisk(ctx context.Context) error {
-	index, began := m.Store.Applied.Load(), time.Now()
-	for m.Node.Synced() < index || m.Store.FlushOverdueFor(time.Now()) >= m.Config.Raft.ElectionTimeout {
-		waited := time.Since(began)
-		if waited >= m.Config.RequestTimeout() {
-			return errs.ErrTimeout
-		}
-		select {
-		case <-time.After(min(time.Millisecond+waited/8, m.Config.Raft.HeartbeatInterval)):
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-m.stopper.Done():
-			return errs.ErrStopped
-		}
-	}
-	return nil
 }
 
 // Alarms lists the active alarms.

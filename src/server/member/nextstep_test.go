@@ -50,11 +50,11 @@ func TestAwaitDisk(t *testing.T) {
 		frozen.put(t, "k", "v")
 		prompt, cancel := context.WithTimeout(t.Context(), promptly)
 		defer cancel()
-		w.Expect(leader.AwaitDisk(prompt)).To(Succeed())
-		w.Expect(frozen.AwaitDisk(prompt)).To(MatchError(context.DeadlineExceeded))
-		w.Expect(frozen.AwaitDisk(t.Context())).To(MatchError(errs.ErrTimeout))
+		w.Expect(leader.Monitor.AwaitDisk(prompt, leader.Store.Applied.Load())).To(Succeed())
+		w.Expect(frozen.Monitor.AwaitDisk(prompt, frozen.Store.Applied.Load())).To(MatchError(context.DeadlineExceeded))
+		w.Expect(frozen.Monitor.AwaitDisk(t.Context(), frozen.Store.Applied.Load())).To(MatchError(errs.ErrTimeout))
 		time.AfterFunc(time.Second, thaw)
-		w.Expect(frozen.AwaitDisk(t.Context())).To(Succeed())
+		w.Expect(frozen.Monitor.AwaitDisk(t.Context(), frozen.Store.Applied.Load())).To(Succeed())
 	})
 }
 

@@ -39,7 +39,8 @@ func openRepaired(o Options) (*Member, error) {
 	o.loader = store.NewLoader()
 	o.loader.Tasks = o.Tasks
 	o.Repairs = cmp.Or(o.Repairs, NewRepairTracker())
-	for repairs := uint(0); ; {
+	attempts := repair.Attempts{MaxRepairs: o.Config.Storage.MaxRepairs}
+	for {
 		if err := o.Lock.Take(); err != nil {
 			if stopped := o.Lock.Await(o.Context); stopped != nil {
 				return nil, errors.Join(err, stopped)
@@ -59,7 +60,7 @@ func openRepaired(o Options) (*Member, error) {
 		}
 		b.Repairs.NoteUnacknowledged() // also after a failure, since these files may have filled the disk
 		if err == nil {
-			b.Repairs.NoteStart(d.dir, repairs > 0)
+			b.Repairs.NoteStart(d.dir, attempts.Repaired())
 			return m, nil
 		}
 		b.closeConnections()
@@ -76,27 +77,15 @@ func openRepaired(o Options) (*Member, error) {
 		if errors.Is(err, errOutvoted) {
 			err = d.dir.Condemn(repair.OutvotedDamage(o.Config))
 		}
-		// The record of repairs has only those that finished, so it would not end a loop in which none does.
-		damaged, ok := errors.AsType[*datadir.Damage](err)
-		if !ok || repairs > o.Config.Storage.MaxRepairs {
+		if err := attempts.Recover(o.Context, newRepairer(o, b), err); err != nil {
 			return nil, err
-		}
-		repaired, err := repairFiles(o, b, damaged)
-		if err != nil {
-			return nil, err
-		}
-		if repaired {
-			repairs++
 		}
 	}
 }
 
-// repairFiles has the results of repair.Repairer.Repair.
-func repairFiles(o Options, b baseLayer, damaged *datadir.Damage) (repaired bool, err error) {
-	defer b.peers.HTTP.CloseIdleConnections()
-	repairer := repair.Repairer{
+func newRepairer(o Options, b baseLayer) repair.Repairer {
+	return repair.Repairer{
 		Logger: b.logger, Tracker: b.Repairs.Tracker, Aside: b.aside, Client: b.peers.HTTP, FS: o.DataFS, WALOptions: b.walOptions(o),
-		Loader: o.loader, Timeout: b.Config.RequestTimeout(), RequestSpace: b.reserve.requestForDatabase,
+		Loader: o.loader, Timeout: b.Config.RequestTimeout(), RequestSpace: b.reserve.RequestForDatabase,
 	}
-	return repairer.Repair(o.Context, damaged)
 }

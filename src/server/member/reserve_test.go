@@ -36,11 +36,11 @@ func TestDownloadsAndRotatedLogsGiveWayOnlyOnAFullVolume(t *testing.T) {
 	healthy, hung := download(), download()
 	noError(t, m.Defragment(t.Context()))
 	current := download()
-	m.reserve.requireAll()
+	m.reserve.RequireAll()
 	w.Expect(io.Copy(io.Discard, healthy)).To(Equal(healthy.Size()))
 	w.Expect(os.ReadDir(logs)).To(HaveLen(len(rotated) + len(others)))
 
-	w.Expect(m.reserve.Require(m.reserve.databaseDir(), 1<<60)).To(BeFalse())
+	w.Expect(m.reserve.Require(m.reserve.DatabaseDir(), 1<<60)).To(BeFalse())
 	w.Expect(io.Copy(io.Discard, hung)).Error().To(MatchError(backend.ErrSpaceNeeded))
 	w.Expect(io.Copy(io.Discard, current)).To(Equal(current.Size()), "it keeps no file of its own")
 	w.Expect(os.ReadDir(logs)).To(HaveLen(len(others)))

@@ -17,8 +17,12 @@ import (
 	"quoin.dev/storage/state/apply"
 )
 
-// boundInterval is how far the WAL's record of its synced position may lag behind after a power loss.
-const boundInterval = time.Second
+const (
+	// boundInterval is how far the WAL's record of its synced position may lag behind after a power loss.
+	boundInterval = time.Second
+	// reserveInterval is how often the free space is checked. Large writes also ask for their space.
+	reserveInterval = time.Second
+)
 
 // run starts raft and all background work.
 func (m *Member) run() {
@@ -39,7 +43,7 @@ func (m *Member) run() {
 		m.Links.Sync(state.Members.Members())
 	}
 	// A full disk or a crash loop may stop the member before each periodic purge.
-	m.dir.PurgeWAL(m.retention.wholeWAL())
+	m.dir.PurgeWAL(m.retention.WholeWAL())
 	m.dir.PurgeSnapshotsAtStart()
 	m.Node.Run()
 	if state.Members.IsRemoved(m.ID) {
@@ -81,7 +85,7 @@ func (m *Member) loops() []func() {
 		m.onceReady(func() { m.scrubber.Run(ctx) }), // being ready ends any repair from before the start
 		m.syncWALBound,
 		m.keepReserve,
-		func() { m.dir.Purge(ctx.Done(), m.retention.neededWAL) },
+		func() { m.dir.Purge(ctx.Done(), m.retention.NeededWAL) },
 		func() { m.dir.Watch(ctx.Done(), m.Health.SetDamaged, m.fatal) },
 		func() { m.Leadership.ElectAlone(m.dir.Forcing) },
 		m.Leadership.ElectSoon,
@@ -156,7 +160,7 @@ func (m *Member) syncWALBound() {
 func (m *Member) keepReserve() {
 	for m.stopper.Sleep(reserveInterval) {
 		m.dir.FreeSpace()
-		m.reserve.requireAll()
+		m.reserve.RequireAll()
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"quoin.dev/server/internal/consensus/peer"
 	"quoin.dev/server/internal/consensus/peerhttp"
 	"quoin.dev/server/internal/data/aside"
+	"quoin.dev/server/internal/data/datadir"
 	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/internal/limits/memlimit"
 	"quoin.dev/server/internal/safety/repair"
@@ -46,8 +47,9 @@ type baseLayer struct {
 	ready   chan struct{} // see Member.Ready
 	shares  memlimit.Shares
 	aside   *aside.Store
-	reserve *reserve
-	load    func() leadership.Load
+	reserve *datadir.Reserve
+
+	load func() leadership.Load
 
 	network   peer.Config
 	peers     peerhttp.Client
@@ -95,7 +97,7 @@ func newBaseLayer(o Options, up *hooks) baseLayer {
 		ready:         make(chan struct{}),
 		shares:        shares,
 		aside:         setAside,
-		reserve:       newReserve(o, setAside),
+		reserve:       datadir.NewReserve(cfg, logger, o.WALSegmentBytes, setAside, vfs.OS()),
 		load:          o.Load,
 		network:       network,
 		peers:         peerhttp.Client{HTTP: &http.Client{Transport: peer.NewRoundTripper(network)}},

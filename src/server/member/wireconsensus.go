@@ -2,6 +2,7 @@ package member
 
 import (
 	"context"
+	"io"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -171,3 +172,14 @@ func (e *events) ReportSnapshot(id uint64, ok bool)    { e.up.snapshots.Node.Rep
 func (e *events) ReportGone(id uint64)                 { e.up.node.ReportGone(id) }
 func (e *events) Apply(entries []*raftpb.Entry)        { e.up.applier.Apply(entries) }
 func (e *events) Install(snapshot *raftpb.Snapshot)    { e.up.applier.Install(snapshot) }
+
+// snapshotDir stores the databases that the leader sends.
+type snapshotDir struct {
+	dir     *datadir.Dir
+	reserve *datadir.Reserve
+}
+
+// SaveDB implements peer.SnapshotDir.
+func (d snapshotDir) SaveDB(r io.Reader, index uint64) (int64, error) {
+	return d.dir.Snaps.SaveDB(d.reserve.SnapshotReader(r), index)
+}

@@ -89,15 +89,15 @@ func newTokens(b baseLayer, up *hooks) (auth.TokenProvider, error) {
 }
 
 func newStore(o Options, b baseLayer, tokens auth.TokenProvider, up *hooks) *store.Store {
-	databaseDir := sync.OnceValue(b.reserve.databaseDir) // at the first flush, when the file is open
+	databaseDir := sync.OnceValue(b.reserve.DatabaseDir) // at the first flush, when the file is open
 	s := store.New(store.Deps{
 		Config: b.Config, Logger: b.logger, Meter: b.Meter.Meter, OnFatal: b.fatal, FS: o.DataFS, Loader: o.loader,
 		Applied: new(base.AppliedIndex), Clock: lease.NewClock(), Auth: auth.New(tokens), Watches: watch.New(b.logger),
 		PendingBytes: cmp.Or(o.PendingBytes, b.shares.WriteBufferBytes),
 		StallBytes:   b.shares.StallBytes,
-		Transfers:    &b.reserve.transfers,
+		Transfers:    &b.reserve.Transfers,
 		RequireSpace: func(bytes int64) bool { return b.reserve.Require(databaseDir(), bytes) },
-		RequestSpace: b.reserve.requestForDatabase,
+		RequestSpace: b.reserve.RequestForDatabase,
 		SetAside:     func(path string) error { return b.Repairs.KeepReplaced(o.DataFS, path) },
 		AwaitLog: func(index uint64) error {
 			if node := up.flushedLog.Load(); node != nil {
@@ -132,7 +132,7 @@ func openDirectory(o Options, b baseLayer, s *store.Store) (*datadir.Dir, error)
 		Config: b.Config, Logger: b.logger, SnapMeter: b.Meter.Snap, Store: s, FS: o.DataFS, WALOptions: b.walOptions(o), Aside: b.aside,
 		Restarted:    o.Restarted,
 		Lock:         o.Lock,
-		ReleaseFiles: b.reserve.requireAll,
+		ReleaseFiles: b.reserve.RequireAll,
 		FindIdentity: finder.Find,
 		PeerVersion:  func(url string) string { return b.peers.Version(o.Context, url).Server },
 		PeerIsDown:   func(urls []string) bool { return reconfig.PeerIsDown(o.Context, b.Config, b.peers, urls) },

@@ -3,7 +3,6 @@ package member
 import (
 	"cmp"
 	"context"
-	"math"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -46,7 +45,7 @@ type requestLayer struct {
 	quota     *space.Quota
 	space     *space.Manager
 	mixed     *mixed.Peers
-	retention retention
+	retention snapshotter.Retention
 	catchup   *snapshotter.CatchupSender
 	applier   *applier.Applier
 }
@@ -57,8 +56,14 @@ func newRequestLayer(ctx context.Context, b baseLayer, d dataLayer, c consensusL
 	proposer := newProposer(b, d, c, quota)
 	alarms := proposal.Alarms{Proposer: proposer, Store: d.Store}
 	releases := newMixedPeers(ctx, b, d, c, proposer.Dialect)
-	snapshots := newSnapshotter(b, d, c)
-	kept := retention{dir: d.dir, fence: d.Fence, consensus: c, snapshots: snapshots}
+	positions := snapshotter.Peers{
+		IDs: c.Topology.Others, Status: c.Node.Status, ActiveSince: c.transport.ActiveSince, Committed: d.Fence.Committed,
+	}
+	snapshots := newSnapshotter(b, d, c, positions)
+	kept := snapshotter.Retention{
+		Snapshots: snapshots, Peers: positions,
+		WithholdsDatabase: func(follower, index uint64) bool { return up.arbiter.WithholdsDatabase(follower, index) },
+	}
 	guard := &access.Guard{
 		Config: b.Config, Users: d.Store.Auth, Tokens: d.tokens, Passwords: auth.NewPasswords(int(b.Config.Security.BcryptCost)),
 		Store: d.Store, Reads: c.reads, Proposer: proposer, Dialect: proposer.Dialect, Admit: d.footprint.Admit,
@@ -139,13 +144,13 @@ func newMixedPeers(ctx context.Context, b baseLayer, d dataLayer, c consensusLay
 	}
 }
 
-func newSnapshotter(b baseLayer, d dataLayer, c consensusLayer) *snapshotter.Snapshotter {
+func newSnapshotter(b baseLayer, d dataLayer, c consensusLayer, positions snapshotter.Peers) *snapshotter.Snapshotter {
 	return &snapshotter.Snapshotter{
 		Config: b.Config, Logger: b.logger, Stopper: b.stopper, OnFatal: b.fatal, Health: b.Health,
 		Node: snapshotNode{c.Node, d.Fence}, Store: d.Store, Log: d.dir.Log, WAL: d.dir.WAL, Snaps: d.dir.Snaps,
 		AfterBytes: b.shares.SnapshotAfterBytes, CatchupBytes: b.shares.CatchupBytes, StallBytes: b.shares.StallBytes,
 		SegmentBytes: cmp.Or(d.dir.WALOptions.SegmentBytes, wal.DefaultSegmentBytes),
-		Transmit:     c.transport.SendSnapshot, OnRelease: d.dir.FreeSpace, Lacks: c.followerLacks,
+		Transmit:     c.transport.SendSnapshot, OnRelease: d.dir.FreeSpace, Lacks: positions.FollowerLacks,
 	}
 }
 
@@ -160,17 +165,12 @@ func (n snapshotNode) ReportSnapshot(id uint64, ok bool) {
 	n.Node.ReportSnapshot(id, ok)
 }
 
-func newCatchupSender(b baseLayer, d dataLayer, c consensusLayer, kept retention, up *hooks) *snapshotter.CatchupSender {
+func newCatchupSender(b baseLayer, d dataLayer, c consensusLayer, kept snapshotter.Retention, up *hooks) *snapshotter.CatchupSender {
 	return &snapshotter.CatchupSender{
 		Logger: twentyEachMinute(b.logger), Stopper: b.stopper, Node: c.Node, Log: d.dir.Log, WAL: d.dir.WAL,
 		Heartbeat: b.Config.Raft.HeartbeatInterval, InflightBytes: b.shares.PeerBytes, Send: c.transport.Send,
 		SendSnapshot: func(message *raftpb.Message) { up.arbiter.SendUndisputed(message) },
-		MaxBytes: func(follower, index uint64) int64 {
-			if up.arbiter.WithholdsDatabase(follower, index) {
-				return math.MaxInt64 // entries keep the follower's copy independent, so that it can settle the dispute
-			}
-			return kept.maxCatchupBytes(follower, index)
-		},
+		MaxBytes:     kept.MaxCatchupBytes,
 	}
 }
 

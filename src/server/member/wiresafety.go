@@ -2,7 +2,6 @@ package member
 
 import (
 	"context"
-	"errors"
 	"net"
 
 	"quoin.dev/pkg/damage"
@@ -88,10 +87,7 @@ func newStanding(b baseLayer, d dataLayer, up *hooks) *standing.Keeper {
 		},
 		Compare: func(ctx context.Context) error { return up.arbiter.Compare(ctx) },
 		Obstacle: func() error {
-			if !b.Config.Cluster.AutoRejoin {
-				return errors.New("--auto-rejoin is false")
-			}
-			return errors.Join(b.aside.Admit(repair.OutvotedDamage(b.Config)), d.Fence.CheckPeers(d.ID))
+			return repair.OutvotedObstacle(b.Config, b.aside, func() error { return d.Fence.CheckPeers(d.ID) })
 		},
 		Repair: func() error {
 			found := repair.OutvotedDamage(b.Config)

@@ -51,7 +51,7 @@ func (s *maintenanceServer) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.
 		return nil, err
 	}
 	if r.Action == pb.AlarmRequest_GET {
-		if err := s.m.AwaitDisk(ctx); err != nil {
+		if err := s.m.Monitor.AwaitDisk(ctx, s.m.Store.Applied.Load()); err != nil {
 			return nil, toWire(err)
 		}
 	}

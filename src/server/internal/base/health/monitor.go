@@ -22,6 +22,7 @@ type Node interface {
 	StalledFor(now time.Time) time.Duration
 	AwaitingDiskFor(now time.Time) time.Duration
 	Outpaced(now time.Time) bool
+	Synced() uint64
 	SetUnfit(bool)
 	Probe(context.Context) error
 }
@@ -112,6 +113,26 @@ func (m *Monitor) Probe(ctx context.Context, bound time.Duration) error {
 	}
 	if d := m.Applying.For(now); d > bound {
 		return fmt.Errorf("member: applying a batch of entries has been blocked for %s", d.Round(time.Millisecond))
+	}
+	return nil
+}
+
+// AwaitDisk waits until the WAL has synced the entry at an index, and the database has no stalled flush. It polls, so a caller
+// that gives up leaves nothing behind. Errors: errs.ErrTimeout, errs.ErrStopped and that of ctx.
+func (m *Monitor) AwaitDisk(ctx context.Context, index uint64) error {
+	began := time.Now()
+	for m.Node.Synced() < index || m.FlushOverdueFor(time.Now()) >= m.Config.Raft.ElectionTimeout {
+		waited := time.Since(began)
+		if waited >= m.Config.RequestTimeout() {
+			return errs.ErrTimeout
+		}
+		select {
+		case <-time.After(min(time.Millisecond+waited/8, m.Config.Raft.HeartbeatInterval)):
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-m.Stopper.Done():
+			return errs.ErrStopped
+		}
 	}
 	return nil
 }

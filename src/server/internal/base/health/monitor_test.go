@@ -28,6 +28,7 @@ type node struct {
 func (n *node) StalledFor(now time.Time) time.Duration      { return n.wal.For(now) }
 func (n *node) AwaitingDiskFor(now time.Time) time.Duration { return n.awaiting.For(now) }
 func (n *node) Outpaced(now time.Time) bool                 { return n.peersFaster && n.wal.For(now) >= time.Second }
+func (n *node) Synced() uint64                              { return 0 }
 func (n *node) SetUnfit(unfit bool)                         { n.unfit.Store(unfit) }
 func (n *node) Probe(context.Context) error                 { return nil }
 

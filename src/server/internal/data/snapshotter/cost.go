@@ -13,11 +13,11 @@ const (
 // reserveBytes of the disk are left to the growth of the WAL and the database.
 const reserveBytes = 512 << 20
 
-// MaxCatchupBytes returns the size of the log after index from which a follower at that index should get a snapshot.
+// maxCatchupBytes returns the size of the log after index from which a follower at that index should get a snapshot.
 //
 // throttles means that the follower slows the leader down while it applies entries. etcd queues them in memory without a bound, so it
 // gets only those that an etcd leader would have kept.
-func (s *Snapshotter) MaxCatchupBytes(index uint64, throttles bool) int64 {
+func (s *Snapshotter) maxCatchupBytes(index uint64, throttles bool) int64 {
 	var cheaper int64
 	if throttles {
 		entries := max(s.Store.Applied.Load(), index) - index
@@ -29,8 +29,8 @@ func (s *Snapshotter) MaxCatchupBytes(index uint64, throttles bool) int64 {
 	return max(cheaper, s.promisedBytes()+s.AfterBytes) // with more memory, raft would still have these entries
 }
 
-// WALLimits returns how much WAL is worth keeping for other members, and the disk space that it must leave free.
-func (s *Snapshotter) WALLimits() (maxBytes, freeBytes int64) {
+// walLimits returns how much WAL is worth keeping for other members, and the disk space that it must leave free.
+func (s *Snapshotter) walLimits() (maxBytes, freeBytes int64) {
 	freeBytes = reserveBytes
 	// A defragmentation or a repair needs space for a second database. A transfer comes first, or it would be repeated forever.
 	if !s.Transferring() {

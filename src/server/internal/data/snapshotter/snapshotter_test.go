@@ -109,10 +109,10 @@ func TestEntriesBeyondTheMemoryAreLeftToTheWAL(t *testing.T) {
 		w.Expect(s.Log.FirstIndex()).To(BeEquivalentTo(entries - inMemory + 1))
 		w.Expect(s.LogBytes()).To(Equal(s.CatchupBytes))
 		for _, throttles := range []bool{false, true} {
-			w.Expect(s.MaxCatchupBytes(c.oldest, throttles)).To(Equal(c.maxBytes + s.AfterBytes))
-			w.Expect(s.MaxCatchupBytes(c.oldest-1, throttles)).To(BeNumerically("<=", 0))
+			w.Expect(s.maxCatchupBytes(c.oldest, throttles)).To(Equal(c.maxBytes + s.AfterBytes))
+			w.Expect(s.maxCatchupBytes(c.oldest-1, throttles)).To(BeNumerically("<=", 0))
 		}
-		maxBytes, freeBytes := s.WALLimits()
+		maxBytes, freeBytes := s.walLimits()
 		w.Expect(maxBytes).To(Equal(c.maxBytes))
 		w.Expect(freeBytes).To(Equal(reserveBytes + c.copies*s.Store.SizeAhead()))
 	}
@@ -150,9 +150,9 @@ func TestLogIsShortenedBetweenSnapshots(t *testing.T) {
 			s.MaybeTake()
 			w.Expect(s.Log.FirstIndex()).To(Equal(c.first))
 			w.Expect(s.LogBytes()).To(BeEquivalentTo((entries - c.first + 1) * entryOverheadBytes))
-			w.Expect(s.MaxCatchupBytes(max(c.first, 2)-1, false)).To(BeNumerically(">", 0))
+			w.Expect(s.maxCatchupBytes(max(c.first, 2)-1, false)).To(BeNumerically(">", 0))
 			if c.first > 1 {
-				w.Expect(s.MaxCatchupBytes(c.first-2, true)).To(BeNumerically("<=", 0), "the database is cheaper")
+				w.Expect(s.maxCatchupBytes(c.first-2, true)).To(BeNumerically("<=", 0), "the database is cheaper")
 				w.Expect(s.Log.Snapshot()).To(HaveField("Metadata.GetIndex()", BeNumerically(">=", c.first)), "raft has a snapshot to ask for")
 			}
 		})
