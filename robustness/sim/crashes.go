@@ -179,7 +179,7 @@ func (w *world) crashAfterAlarm() {
 		return &pb.InternalRaftRequest{Alarm: &pb.AlarmRequest{Action: action, MemberID: operatorAlarmID, Alarm: pb.AlarmType_CORRUPT}}
 	}
 	raised := func(at *member.Member) bool {
-		return slices.ContainsFunc(at.Alarms(), func(a *pb.AlarmMember) bool { return a.MemberID == operatorAlarmID })
+		return slices.ContainsFunc(at.Store.Alarms(pb.AlarmType_NONE), func(a *pb.AlarmMember) bool { return a.MemberID == operatorAlarmID })
 	}
 	w.crashAfterRequest("an alarm", request(pb.AlarmRequest_ACTIVATE), raised)
 	w.crashAfterRequest("a disarm", request(pb.AlarmRequest_DEACTIVATE), not(raised))

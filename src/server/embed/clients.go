@@ -76,7 +76,7 @@ func (s *Server) openClients() (err error) {
 	})
 	if s.cfg.HTTP.EnableGateway {
 		s.web.gateway, err = jsonapi.New(s.grpc, jsonapi.Options{
-			MaxMessageBytes: jsonSizeFactor * (s.Member.MaxRequestBytes() + rpc.OverheadBytes),
+			MaxMessageBytes: jsonSizeFactor * (int(s.Member.Config.Limits.MaxRequestBytes) + rpc.OverheadBytes),
 			UnadmittedBytes: s.Member.Budget.Stats().LimitBytes / 16,
 			AuthEnabled:     func() bool { return s.Member.Store.Auth.View().Enabled() },
 			Shortcut:        shortcut,

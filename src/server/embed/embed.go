@@ -20,6 +20,7 @@ import (
 
 	"quoin.dev/server/audit"
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/cluster/autocluster"
 	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/consensus/peer"
@@ -318,7 +319,7 @@ func (s *Server) serveClients() {
 		return
 	}
 	// A member that cannot compare its data serves, but still exits if a later comparison fails.
-	if s.Member.ServesKeys() == nil || s.initialCorruptCheck() {
+	if s.Member.Health.Check(health.ServeKeys) == nil || s.initialCorruptCheck() {
 		// Test harnesses such as Testcontainers wait for one of these lines of etcd.
 		s.logger.Info("ready to serve client requests")
 		s.logger.Info("grpc service status changed", zap.String("service", ""), zap.String("status", "SERVING"))

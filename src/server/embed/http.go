@@ -7,8 +7,11 @@ import (
 
 	"golang.org/x/net/trace"
 
+	pb "quoin.dev/api/etcdserverpb"
+
 	"quoin.dev/pkg/scrape"
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/member"
 	"quoin.dev/server/port/jsonapi"
 	"quoin.dev/server/port/probe"
@@ -21,7 +24,7 @@ func (s *Server) clientHandler() (http.Handler, error) {
 	mux.HandleFunc("/version", s.Member.ServeVersion)
 	mux.Handle("/debug/vars", scrape.InTurn(http.HandlerFunc(s.serveVars)))
 	if s.web.gateway != nil {
-		api := s.redirectHTTP(s.web.gateway, s.Member.ServesKeys)
+		api := s.redirectHTTP(s.web.gateway, func() error { return s.Member.Health.Check(health.ServeKeys) })
 		mux.Handle(jsonapi.Path, api)
 		mux.Handle(jsonapi.BetaPath, api)
 		mux.HandleFunc(strings.TrimSuffix(jsonapi.BetaPath, "/"), http.NotFound) // instead of a redirect
@@ -62,6 +65,8 @@ var _ interface {
 	QuorumStalled() bool
 } = probedMember{}
 
+func (m probedMember) Alarms() []*pb.AlarmMember          { return m.Store.Alarms(pb.AlarmType_NONE) }
+func (m probedMember) Trusted() error                     { return m.Member.Health.Reason(health.Differs) }
 func (m probedMember) HasLeader() bool                    { return m.LeaderTracker.HasLeader() }
 func (m probedMember) Health() ([]error, <-chan struct{}) { return m.Member.Health.Reasons() }
 func (m probedMember) QuorumStalled() bool                { return m.Topology.QuorumStalled() }

@@ -12,6 +12,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/storage/schema"
 	"quoin.dev/storage/state/apply"
 )
@@ -42,7 +43,7 @@ func TestAlarmsFromAllMembersUnderLoad(t *testing.T) {
 			load(func(int) {
 				_ = m.Status()
 				_, _ = m.Health.Reasons()
-				_ = m.Trusted()
+				_ = m.Health.Reason(health.Differs)
 				if err := m.alarm(ctx, pb.AlarmRequest_GET, 0, pb.AlarmType_NONE); err != nil {
 					t.Errorf("list alarms: %v", err)
 				}
@@ -66,7 +67,7 @@ func TestAlarmsFromAllMembersUnderLoad(t *testing.T) {
 			w.Expect(m.ReadIndex(ctx)).To(Succeed())
 			w.Expect(m.hash(t)).To(Equal(c.members[0].hash(t)))
 			w.Expect(m.Status().Alarms).To(HaveExactElements(HaveField("MemberID", c.members[1].ID)))
-			w.Expect(m.Trusted() == nil).To(Equal(i != 1))
+			w.Expect(m.Health.Reason(health.Differs) == nil).To(Equal(i != 1))
 			view := m.backend().View()
 			rows, err := schema.Alarms(view)
 			view.Close()
@@ -77,7 +78,7 @@ func TestAlarmsFromAllMembersUnderLoad(t *testing.T) {
 		for _, m := range c.members {
 			w.Expect(m.ReadIndex(ctx)).To(Succeed()) // it has applied the deactivation
 			m.put(t, "after", "1")
-			w.Expect(m.Trusted()).To(Succeed())
+			w.Expect(m.Health.Reason(health.Differs)).To(Succeed())
 		}
 	})
 }

@@ -15,6 +15,7 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/schema"
 	"quoin.dev/storage/state/apply"
@@ -119,7 +120,7 @@ func TestStateIsComparedPeriodically(t *testing.T) {
 		w.Expect(m.Store.View(func(s *apply.State) error { return s.Auth.AddRole("only here") })).To(Succeed())
 		m.Store.UnlockApply()
 		w.Eventually(func() []string { return leader.alarmNames(t) }, soon).Should(Equal([]string{fmt.Sprintf("%x CORRUPT", m.ID)}))
-		w.Eventually(m.Trusted, soon).Should(MatchError(errs.ErrDiffers))
+		w.Eventually(m.Health.Reason, soon).WithArguments(health.Differs).Should(MatchError(errs.ErrDiffers))
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/storage/state/apply"
 )
 
@@ -84,7 +85,7 @@ func TestTieAtStartupMarksNoMemberCorrupt(t *testing.T) {
 		for _, m := range c.members[:2] {
 			w.Eventually(m.NotFounded, soon).Should(MatchError(errs.ErrUnconfirmed))
 			w.Expect(m.Read(func(*apply.State) error { return nil })).To(MatchError(errs.ErrUnconfirmed))
-			w.Expect(m.Trusted()).To(Succeed())
+			w.Expect(m.Health.Reason(health.Differs)).To(Succeed())
 		}
 		c.start(t, 2)
 		w.Expect(c.members[0].Arbiter.CompareFirst(soonCtx(t))).To(MatchError(errs.ErrDiffers))
@@ -170,23 +171,23 @@ func TestDamageIsFoundByACompaction(t *testing.T) {
 		m := c.members[victim]
 		c.diverge(t, victim)
 		m.compact(t, 23)
-		w.Eventually(m.Trusted, soon).Should(MatchError(errs.ErrDiffers))
+		w.Eventually(m.Health.Reason, soon).WithArguments(health.Differs).Should(MatchError(errs.ErrDiffers))
 		alarm := fmt.Sprintf("%x CORRUPT", m.ID)
 		for _, other := range c.members {
 			w.Eventually(func() []string { return other.alarmNames(t) }, soon).Should(Equal([]string{alarm}))
 		}
 		w.Eventually(c.leader, soon).ShouldNot(Or(Equal(-1), Equal(victim)))
 		healthy := c.members[(victim+1)%3]
-		w.Expect(healthy.Trusted()).To(Succeed())
+		w.Expect(healthy.Health.Reason(health.Differs)).To(Succeed())
 		w.Expect(healthy.do(t, putOf("k", 1))).To(MatchError(apply.ErrCorrupt))
 
 		// The member stays untrusted after a restart, until the alarm is disarmed.
 		c.stop(victim)
 		c.start(t, victim)
 		m = c.members[victim]
-		w.Expect(m.Trusted()).To(MatchError(errs.ErrDiffers))
+		w.Expect(m.Health.Reason(health.Differs)).To(MatchError(errs.ErrDiffers))
 		m.disarm(t, pb.AlarmType_CORRUPT)
-		w.Expect(m.Trusted()).To(Succeed())
+		w.Expect(m.Health.Reason(health.Differs)).To(Succeed())
 	})
 }
 
@@ -236,7 +237,7 @@ func TestSnapshotRestoresTrust(t *testing.T) {
 			other.put(t, fmt.Sprint("k", i), "")
 		}
 		c.heal()
-		w.Eventually(m.Trusted, soon).Should(Succeed())
+		w.Eventually(m.Health.Reason, soon).WithArguments(health.Differs).Should(Succeed())
 		w.Expect(m.reasons()).To(BeEmpty())
 		w.Eventually(m.Fence.State, soon).Should(HaveField("InDoubt", false))
 	})

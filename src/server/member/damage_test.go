@@ -6,6 +6,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/api/rpctypes"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/safety/repair"
 )
 
@@ -14,7 +15,7 @@ func TestOutvotedDataIsNotReportedAsDamage(t *testing.T) {
 		w, c := NewWithT(t), divergedTrio(t, 1, nil)
 		saysOutvoted := MatchError(And(ContainSubstring("outvoted"), Not(ContainSubstring("damage"))))
 		c.members[1].compact(t, 3)
-		w.Eventually(c.members[0].ServesKeys, soon).Should(saysOutvoted)
+		w.Eventually(c.members[0].Health.Check, soon).WithArguments(health.ServeKeys).Should(saysOutvoted)
 		c.stopAll()
 		c.launch(t, 1)
 		start := c.startRepairing(t, 0)

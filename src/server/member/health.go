@@ -11,12 +11,6 @@ import (
 	"quoin.dev/storage/state/apply"
 )
 
-// Trusted returns errs.ErrDiffers if this member's data differs from its peers'. It is for reports; ServesKeys says what is allowed.
-func (m *Member) Trusted() error { return m.Health.Reason(health.Differs) }
-
-// ServesKeys returns why this member must not return keys, events or leases, or nil.
-func (m *Member) ServesKeys() error { return m.Health.Check(health.ServeKeys) }
-
 // NotFounded returns an error while this member accepts only status and maintenance requests, because it is not known to hold its
 // cluster's data: errs.ErrDamaged, errs.ErrOtherCluster, errs.ErrRejoining, errs.ErrDiverged or errs.ErrUnconfirmed.
 func (m *Member) NotFounded() error { return m.Health.Check(health.Accept) }

@@ -2,8 +2,6 @@ package member
 
 import (
 	"context"
-
-	pb "quoin.dev/api/etcdserverpb"
 )
 
 // Defragment returns free pages to the file system while the member serves. The work continues after ctx ends, because operators
@@ -18,6 +16,3 @@ func (m *Member) Defragment(ctx context.Context) error {
 		return ctx.Err()
 	}
 }
-
-// Alarms lists the active alarms.
-func (m *Member) Alarms() []*pb.AlarmMember { return m.Store.Alarms(pb.AlarmType_NONE) }

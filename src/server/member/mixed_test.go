@@ -11,6 +11,7 @@ import (
 	"quoin.dev/api/membershippb"
 
 	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/consensus/raftnode"
 	"quoin.dev/server/internal/data/lineage"
 	"quoin.dev/storage/mvcc"
@@ -48,7 +49,8 @@ func (m *Member) commitUnchecked(t *testing.T, r *pb.InternalRaftRequest) {
 }
 
 func (c *trio) idle(t *testing.T) {
-	NewWithT(t).Consistently(c.members[1].ServesKeys, 2*c.cfgs[1].RequestTimeout(), time.Second).Should(Succeed())
+	NewWithT(t).Consistently(c.members[1].Health.Check, 2*c.cfgs[1].RequestTimeout(), time.Second).
+		WithArguments(health.ServeKeys).Should(Succeed())
 }
 
 func txnOf(ops ...*pb.RequestOp) *pb.InternalRaftRequest {
@@ -136,7 +138,7 @@ func TestContestedMajorityDoesNotUndoAWriteOfEtcd(t *testing.T) {
 		w, c := NewWithT(t), startMixed(t, seesStrict, seesStrict, seesLax)
 		expectRefusals := func() {
 			for _, m := range c.members[:2] {
-				w.Expect(errors.Join(m.ReadIndex(t.Context()), m.ServesKeys())).To(MatchError(errs.ErrDiffers))
+				w.Expect(errors.Join(m.ReadIndex(t.Context()), m.Health.Check(health.ServeKeys))).To(MatchError(errs.ErrDiffers))
 			}
 		}
 		c.commitNestedPut(t)

@@ -38,7 +38,7 @@ func openRepaired(o Options) (*Member, error) {
 	o.Tasks = cmp.Or(o.Tasks, meter.NewTasks(cmp.Or(o.Logger, zap.NewNop())))
 	o.loader = store.NewLoader()
 	o.loader.Tasks = o.Tasks
-	o.Repairs = cmp.Or(o.Repairs, NewRepairTracker())
+	o.Repairs = cmp.Or(o.Repairs, new(repair.Tracker))
 	attempts := repair.Attempts{MaxRepairs: o.Config.Storage.MaxRepairs}
 	for {
 		if err := o.Lock.Take(); err != nil {

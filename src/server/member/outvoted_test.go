@@ -16,6 +16,7 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/data/lineage"
 	"quoin.dev/storage/state/apply"
 )
@@ -24,7 +25,7 @@ import (
 func (c *trio) expectSelfRepair(t *testing.T, i, like int) {
 	t.Helper()
 	w := NewWithT(t)
-	w.Eventually(c.members[i].ServesKeys, soon).Should(MatchError(errs.ErrDamaged))
+	w.Eventually(c.members[i].Health.Check, soon).WithArguments(health.ServeKeys).Should(MatchError(errs.ErrDamaged))
 	c.stop(i)
 	repair := c.startRepairing(t, i)
 	noError(t, repair.wait(t))
@@ -64,7 +65,7 @@ func TestOutvotedMemberRepairsItself(t *testing.T) {
 				c.expectSelfRepair(t, 0, 1)
 				expectServes(t, c.members[0], "k", "value-is-right")
 				noError(t, c.members[1].Arbiter.Alarm(t.Context(), c.members[0].ID)) // a finding from before the repair
-				NewWithT(t).Expect(c.members[1].Alarms()).To(BeEmpty())
+				NewWithT(t).Expect(c.members[1].Store.Alarms(pb.AlarmType_NONE)).To(BeEmpty())
 			})
 		}
 	}
@@ -74,7 +75,7 @@ func TestOutvotedMemberKeepsItsFilesUntilTheOthersHaveAQuorum(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w, c := NewWithT(t), divergedTrio(t, 1, nil)
 		c.members[1].compact(t, 3)
-		w.Eventually(c.members[0].ServesKeys, soon).Should(MatchError(errs.ErrDamaged))
+		w.Eventually(c.members[0].Health.Check, soon).WithArguments(health.ServeKeys).Should(MatchError(errs.ErrDamaged))
 		c.stopAll()
 		c.launch(t, 1)
 		repair := c.startRepairing(t, 0)
@@ -105,13 +106,13 @@ func TestOutvotedMemberThatCannotRepairItselfAbstains(t *testing.T) {
 			c.stop(2)
 			leader.put(t, "its vote", "still counts")
 			leader.compact(t, 4)
-			w.Consistently(leader.Alarms, 3*time.Minute, time.Second).Should(BeEmpty())
+			w.Consistently(leader.Store.Alarms, 3*time.Minute, time.Second).WithArguments(pb.AlarmType_NONE).Should(BeEmpty())
 			c.start(t, 2)
 			noError(t, c.members[2].Arbiter.CompareFirst(soonCtx(t)))
 
 			noError(t, leader.alarms.Raise(t.Context(), c.members[0].ID, pb.AlarmType_CORRUPT))
 			c.members[0].disarm(t, pb.AlarmType_CORRUPT)
-			w.Expect(c.members[0].ServesKeys()).To(MatchError(errs.ErrDiffers))
+			w.Expect(c.members[0].Health.Check(health.ServeKeys)).To(MatchError(errs.ErrDiffers))
 			c.stop(0)
 			w.Expect(startError(t, c.cfgs[0])).To(MatchError(errs.ErrDiffers))
 			w.Expect(setAside(c.cfgs[0], "db")).To(BeEmpty())
@@ -125,9 +126,9 @@ func TestSuspicionWithoutAMajorityDiscardsNothing(t *testing.T) {
 		m := c.members[1]
 		c.stop(2)
 		m.Arbiter.Differs()
-		w.Consistently(m.ServesKeys, time.Minute, time.Second).Should(MatchError(errs.ErrDiffers))
+		w.Consistently(m.Health.Check, time.Minute, time.Second).WithArguments(health.ServeKeys).Should(MatchError(errs.ErrDiffers))
 		c.start(t, 2)
-		w.Eventually(m.ServesKeys, soon).Should(Succeed())
+		w.Eventually(m.Health.Check, soon).WithArguments(health.ServeKeys).Should(Succeed())
 		w.Expect(m.Fence.Standing()).To(BeZero())
 	})
 }
@@ -141,7 +142,7 @@ func TestSuspicionDuringASnapshotEnds(t *testing.T) {
 		m.Arbiter.Differs()
 		m.applier.Installed()
 		c.start(t, 2)
-		NewWithT(t).Eventually(m.ServesKeys, soon).Should(Succeed())
+		NewWithT(t).Eventually(m.Health.Check, soon).WithArguments(health.ServeKeys).Should(Succeed())
 	})
 }
 
@@ -205,7 +206,7 @@ func TestMembersThatAreWrongInDifferentWaysKeepTheirData(t *testing.T) {
 			}
 			time.Sleep(3 * time.Minute)
 			for _, wrong := range c.members[:2] {
-				w.Expect(wrong.ServesKeys()).To(MatchError(errs.ErrDiffers))
+				w.Expect(wrong.Health.Check(health.ServeKeys)).To(MatchError(errs.ErrDiffers))
 				w.Expect(wrong.Fence.Standing()).To(Equal(lineage.Standing{InDoubt: true}))
 			}
 			c.members[2].put(t, "writes", "succeed")
@@ -225,7 +226,7 @@ func TestTieRaisesTheAlarmOnlyIfBothSidesServe(t *testing.T) {
 				c.members[0].Arbiter.Differs()
 			}
 			noError(t, c.members[1].Arbiter.Alarm(t.Context(), 0))
-			NewWithT(t).Expect(c.members[1].Alarms()).To(HaveLen(alarms))
+			NewWithT(t).Expect(c.members[1].Store.Alarms(pb.AlarmType_NONE)).To(HaveLen(alarms))
 		})
 	}
 }

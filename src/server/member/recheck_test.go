@@ -6,8 +6,11 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	pb "quoin.dev/api/etcdserverpb"
+
 	"quoin.dev/server/config"
 	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/safety/compare"
 )
 
@@ -21,15 +24,15 @@ func TestAlarmIsForMembersThatKeepServing(t *testing.T) {
 		c.diverge(t, 0)
 		victim, leader, healthy := c.members[0], c.members[1], c.members[2]
 		noError(t, leader.Arbiter.Alarm(t.Context(), healthy.ID))
-		w.Expect(healthy.ServesKeys()).To(Succeed())
+		w.Expect(healthy.Health.Check(health.ServeKeys)).To(Succeed())
 
 		noError(t, leader.Arbiter.Alarm(t.Context(), victim.ID))
-		w.Expect(victim.ServesKeys()).To(MatchError(errs.ErrDiffers))
-		w.Expect(leader.Alarms()).To(BeEmpty())
+		w.Expect(victim.Health.Check(health.ServeKeys)).To(MatchError(errs.ErrDiffers))
+		w.Expect(leader.Store.Alarms(pb.AlarmType_NONE)).To(BeEmpty())
 
 		c.putProxyBefore(0, http.StatusNotFound, func(r *http.Request) bool { return r.URL.Path == compare.RecheckPath })
 		noError(t, leader.Arbiter.Alarm(t.Context(), victim.ID))
 		noError(t, leader.Arbiter.Alarm(t.Context(), 0))
-		w.Expect(leader.Alarms()).To(HaveLen(2))
+		w.Expect(leader.Store.Alarms(pb.AlarmType_NONE)).To(HaveLen(2))
 	})
 }

@@ -88,6 +88,3 @@ func (m *Member) Header(revision int64) *pb.ResponseHeader {
 func (m *Member) FillHeader(h *pb.ResponseHeader) {
 	h.ClusterId, h.MemberId, h.RaftTerm = m.ClusterID, m.ID, m.Node.Term()
 }
-
-// MaxRequestBytes bounds an encoded request.
-func (m *Member) MaxRequestBytes() int { return int(m.Config.Limits.MaxRequestBytes) }

@@ -13,6 +13,7 @@ import (
 
 	"quoin.dev/server/config"
 	"quoin.dev/server/errs"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/data/datadir"
 	"quoin.dev/server/internal/safety/standing"
 )
@@ -68,7 +69,7 @@ func TestSnapshotSetsOutvotedDataAside(t *testing.T) {
 		c.outvote(t)
 		c.leaveBehind(t, 0)
 		for range 2 {
-			w.Eventually(c.members[0].ServesKeys, soon).Should(Succeed())
+			w.Eventually(c.members[0].Health.Check, soon).WithArguments(health.ServeKeys).Should(Succeed())
 			expectServes(t, c.members[0], "k", "value-is-right")
 			expectAside(t, c.cfgs[0], "value-is-wrong")
 			w.Expect(c.members[0].Repairs.Tracker.Status().Unacknowledged).To(HaveLen(1), "for the alert")

@@ -206,8 +206,8 @@ func TestFrozenMemberLeavesTheQuotaToItsPeers(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 		}
 		w.Expect(frozen.Status().DBSizeInUse).To(BeNumerically(">", 4<<20))
-		w.Expect(frozen.Alarms()).To(BeEmpty())
-		for i := 0; len(frozen.Alarms()) == 0; i++ { // new keys fill the peers too
+		w.Expect(frozen.Store.Alarms(pb.AlarmType_NONE)).To(BeEmpty())
+		for i := 0; len(frozen.Store.Alarms(pb.AlarmType_NONE)) == 0; i++ { // new keys fill the peers too
 			w.Expect(i).To(BeNumerically("<", 400))
 			_ = frozen.do(t, putOf(fmt.Sprint("new", i), 40<<10))
 			time.Sleep(100 * time.Millisecond)

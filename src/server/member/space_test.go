@@ -21,7 +21,7 @@ func fillWithHistory(t *testing.T, m *Member) {
 	t.Helper()
 	w := NewWithT(t)
 	w.Eventually(func() error { return m.do(t, putOf("k", 16<<10)) }, soon, time.Microsecond).Should(MatchError(apply.ErrNoSpace))
-	w.Eventually(m.Alarms, soon).ShouldNot(BeEmpty())
+	w.Eventually(m.Store.Alarms, soon).WithArguments(pb.AlarmType_NONE).ShouldNot(BeEmpty())
 }
 
 func (m *Member) compactRevision() int64 { return m.Store.Usage().CompactRevision }
@@ -44,10 +44,10 @@ func TestAlarmClearsItself(t *testing.T) {
 		cfg.Storage.QuotaBytes = smallQuota
 		m := startReady(t, cfg)
 		fillWithHistory(t, m)
-		w.Consistently(m.Alarms, 20*time.Second).ShouldNot(BeEmpty())
+		w.Consistently(m.Store.Alarms, 20*time.Second).WithArguments(pb.AlarmType_NONE).ShouldNot(BeEmpty())
 		w.Expect(m.compactRevision()).To(BeEquivalentTo(-1), "history is dropped only in quota mode")
 		w.Expect(m.Proposer.CompactAt(t.Context(), m.Status().Revision)).To(Succeed())
-		w.Eventually(m.Alarms, soon).Should(BeEmpty(), "after a compaction")
+		w.Eventually(m.Store.Alarms, soon).WithArguments(pb.AlarmType_NONE).Should(BeEmpty(), "after a compaction")
 		w.Eventually(m.Status, soon).Should(HaveField("DBSize", BeNumerically("<", smallQuota/2)))
 
 		for name, change := range map[string]func(){
@@ -58,7 +58,7 @@ func TestAlarmClearsItself(t *testing.T) {
 			m.Stop()
 			change()
 			m = startReady(t, cfg)
-			w.Eventually(m.Alarms, soon).Should(BeEmpty(), name)
+			w.Eventually(m.Store.Alarms, soon).WithArguments(pb.AlarmType_NONE).Should(BeEmpty(), name)
 			m.put(t, "a", "1")
 			m.Stop()
 			cfg.Compaction.Mode = config.CompactionModePeriodic
@@ -85,7 +85,7 @@ func TestKubernetesCanCompactUnderTheAlarm(t *testing.T) {
 				w.Expect(result.Response.(*pb.TxnResponse).Succeeded).To(Equal(succeeds))
 			}
 			w.Expect(m.do(t, putOf("compact_rev_key", 1))).To(MatchError(apply.ErrNoSpace))
-			w.Eventually(m.Alarms, soon).Should(HaveLen(3))
+			w.Eventually(m.Store.Alarms, soon).WithArguments(pb.AlarmType_NONE).Should(HaveLen(3))
 		}
 		for _, m := range c.members {
 			w.Expect(m.ReadIndex(t.Context())).To(Succeed())
@@ -117,7 +117,7 @@ func TestQuotaModeNeverRejects(t *testing.T) {
 		writing.Wait()
 		for _, m := range c.members {
 			w.Eventually(m.Status, soon).Should(HaveField("DBSizeInUse", BeNumerically("<", quota)))
-			w.Expect(m.Alarms()).To(BeEmpty())
+			w.Expect(m.Store.Alarms(pb.AlarmType_NONE)).To(BeEmpty())
 			w.Expect(m.compactRevision()).To(BeNumerically("<", m.Status().Revision), "some history is kept")
 		}
 	})

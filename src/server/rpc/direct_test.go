@@ -89,7 +89,7 @@ func TestDirectCallsLookLikeThoseOverTheConnection(t *testing.T) {
 			w.Expect(outcome(local, user, ranging("a", "b"))).To(Equal(want), user)
 		}
 
-		largest := &pb.RangeRequest{Key: make([]byte, s.m.MaxRequestBytes()+OverheadBytes-4)}
+		largest := &pb.RangeRequest{Key: make([]byte, int(s.m.Config.Limits.MaxRequestBytes)+OverheadBytes-4)}
 		w.Expect(outcome(local, bare, largest)).To(ContainSubstring("permission denied"))
 		largest.Key = append(largest.Key, 0)
 		err := shortcut(t.Context(), pb.KV_Range_FullMethodName, largest, new(pb.RangeResponse), conn, remote)

@@ -12,34 +12,27 @@ import (
 	"quoin.dev/server/internal/limits/budget"
 )
 
-// ProxyOptions configure the gRPC server of a proxy.
-type ProxyOptions struct {
-	Credentials      credentials.TransportCredentials
-	MaxMessageBytes  int
-	KeepAliveMinTime time.Duration
-	Logger           *zap.Logger
-	// Additional options must not change how messages are read or encoded. Their interceptors run once a call is admitted.
-	Additional []grpc.ServerOption
-}
-
 // NewProxyServer returns a server without services. It admits the calls of those that are added with the registrar as a member does.
-func NewProxyServer(b *budget.Budget, o ProxyOptions) (*grpc.Server, grpc.ServiceRegistrar) {
+func NewProxyServer(
+	b *budget.Budget, logger *zap.Logger, creds credentials.TransportCredentials, maxMessageBytes int, keepAliveMinTime time.Duration,
+	additional ...grpc.ServerOption,
+) (*grpc.Server, grpc.ServiceRegistrar) {
 	admit := &admission{
-		b: b, unknown: b.NewClient(nil), codec: countingCodec{m: NewMeter(false)}, maxMessageBytes: int64(o.MaxMessageBytes),
+		b: b, unknown: b.NewClient(nil), codec: countingCodec{m: NewMeter(false)}, maxMessageBytes: int64(maxMessageBytes),
 		streams: map[string]budget.Kind{}, finite: map[string]directMethod{}, inflating: make(chan struct{}, runtime.GOMAXPROCS(0)),
 	}
 	admit.server = grpc.NewServer(append([]grpc.ServerOption{
-		grpc.Creds(accounted{o.Credentials, b, newPingLog(o.Logger, o.KeepAliveMinTime), nil}),
+		grpc.Creds(accounted{creds, b, newPingLog(logger, keepAliveMinTime), nil}),
 		grpc.ChainStreamInterceptor(admit.stream, passShared),
 		grpc.ForceServerCodecV2(admit.codec),
 		grpc.ConnectionTimeout(handshakeTimeout),
-		grpc.MaxRecvMsgSize(o.MaxMessageBytes),
+		grpc.MaxRecvMsgSize(maxMessageBytes),
 		grpc.MaxSendMsgSize(maxSendBytes),
 		grpc.MaxHeaderListSize(headerListBytes),
 		grpc.WriteBufferSize(writeBufferBytes),
 		grpc.ReadBufferSize(readBufferBytes),
 		grpc.StaticStreamWindowSize(b.WindowBytes()),
-	}, o.Additional...)...)
+	}, additional...)...)
 	return admit.server, admit
 }
 

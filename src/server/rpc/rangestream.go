@@ -72,7 +72,7 @@ type chunks struct {
 // next reads one chunk; last says that no other follows.
 func (c *chunks) next(ctx context.Context) (reply *rangeReply, last bool, err error) {
 	o := c.options
-	o.Limit, o.MaxBytes = c.keys, int64(c.s.m.MaxRequestBytes())
+	o.Limit, o.MaxBytes = c.keys, int64(c.s.m.Config.Limits.MaxRequestBytes)
 	if c.request.Limit > 0 {
 		o.Limit = min(o.Limit, c.request.Limit-c.sent)
 	}
@@ -108,7 +108,7 @@ func (c *chunks) next(ctx context.Context) (reply *rangeReply, last bool, err er
 
 // resize adjusts the keys per chunk, aiming at half the maximum request size.
 func (c *chunks) resize(bytes int) {
-	target := c.s.m.MaxRequestBytes() / 2
+	target := int(c.s.m.Config.Limits.MaxRequestBytes) / 2
 	switch {
 	case bytes < target:
 		c.keys *= 2

@@ -86,7 +86,8 @@ func NewServer(m *member.Member, o Options) (*grpc.Server, grpc.UnaryClientInter
 	access := access{who}
 	admit := &admission{
 		b: m.Budget, unknown: m.Budget.NewClient(nil), codec: countingCodec{m: o.Meter}, top: newTop(who),
-		maxMessageBytes: int64(m.MaxRequestBytes() + OverheadBytes), streams: map[string]budget.Kind{}, finite: map[string]directMethod{},
+		maxMessageBytes: int64(m.Config.Limits.MaxRequestBytes) + OverheadBytes,
+		streams:         map[string]budget.Kind{}, finite: map[string]directMethod{},
 		standard: len(o.Additional) > 0, inflating: make(chan struct{}, runtime.GOMAXPROCS(0)),
 	}
 	admit.private.logger = o.Logger

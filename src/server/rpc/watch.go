@@ -14,6 +14,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/rpctypes"
 
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/data/watch"
 	"quoin.dev/storage/state/apply"
 	"quoin.dev/storage/state/auth"
@@ -60,7 +61,7 @@ func (s *watchServer) Watch(client grpc.BidiStreamingServer[pb.WatchRequest, pb.
 	for {
 		reply, err := stream.Next(ctx, nil)
 		if err == nil {
-			err = s.m.ServesKeys() // ctx is canceled a little later
+			err = s.m.Health.Check(health.ServeKeys) // ctx is canceled a little later
 		} else if !errors.Is(err, errLoginRevoked) {
 			err = cmp.Or(context.Cause(ctx), err)
 		}
@@ -99,7 +100,7 @@ func (s *watchServer) sendQueued(stream *watch.Stream, sender *watchSender) {
 	cancel()
 	for {
 		reply, err := stream.Next(ctx, nil) // it fails once the queue is empty
-		if err != nil || s.m.ServesKeys() != nil || sender.send(&reply) != nil {
+		if err != nil || s.m.Health.Check(health.ServeKeys) != nil || sender.send(&reply) != nil {
 			return
 		}
 	}

@@ -39,7 +39,7 @@ type watchSender struct {
 
 // send writes one reply. It fragments a large reply if the watcher allows that.
 func (s *watchSender) send(r *watch.Reply) error {
-	most := s.m.MaxRequestBytes() + OverheadBytes
+	most := int(s.m.Config.Limits.MaxRequestBytes) + OverheadBytes
 	frames := r.Frames
 	for {
 		n, more := len(frames), false

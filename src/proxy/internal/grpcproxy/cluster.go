@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
 	"quoin.dev/pkg/sleep"
 	"quoin.dev/pkg/tlsfiles"
@@ -144,7 +145,7 @@ func (c *cluster) NewStream(ctx context.Context, desc *grpc.StreamDesc, method s
 	}
 	bulk := method == pb.KV_RangeStream_FullMethodName || method == pb.Maintenance_Snapshot_FullMethodName
 	if bulk && !overload.CallOf(ctx).Keep(int64(c.windowBytes)) { // the window fills at once if the client does not read
-		return nil, overload.ErrBusy
+		return nil, rpctypes.ErrGRPCRequestTooManyRequests
 	}
 	return c.conn.NewStream(charged(ctx, method, false), desc, method, opts...)
 }

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/tap"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/rpctypes"
 	"quoin.dev/api/v3electionpb"
 	"quoin.dev/api/v3lockpb"
 
@@ -31,7 +32,7 @@ const (
 // of clients that retry would pile up while the CPU is short.
 func (p *Proxy) refuseWatchFlood(ctx context.Context, info *tap.Info) (context.Context, error) {
 	if info.FullMethodName == pb.Watch_Watch_FullMethodName && p.watches.Full() {
-		return nil, overload.ErrBusy
+		return nil, rpctypes.ErrGRPCRequestTooManyRequests
 	}
 	return ctx, nil
 }
@@ -69,9 +70,9 @@ func mayHaveWritten(method string) bool {
 	return false
 }
 
-// explainLostResponse replaces the error for a request that the cluster has applied. Clients would repeat it after ErrBusy.
+// explainLostResponse replaces the error for a request that the cluster has applied. Clients would repeat it after "too many requests".
 func explainLostResponse(err error) error {
-	if err == overload.ErrBusy {
+	if err == rpctypes.ErrGRPCRequestTooManyRequests {
 		return status.Error(codes.Unavailable, "the cluster has applied the request, but the proxy has no memory for the response")
 	}
 	return status.Errorf(codes.ResourceExhausted, "the cluster has applied the request, but %s", status.Convert(err).Message())

@@ -13,9 +13,6 @@ import (
 	"quoin.dev/server/rpc"
 )
 
-// ErrBusy refuses a call that may be repeated later.
-var ErrBusy = budget.ErrBusy
-
 // Call is the memory of one call. The zero value has no limits.
 type Call struct {
 	hold    *budget.Hold
@@ -29,7 +26,8 @@ func CallOf(ctx context.Context) Call {
 }
 
 // Reserve waits until there is memory for a response of the given size, which replaces any that was charged before. It fails with
-// ErrBusy if too many calls wait, with ResourceExhausted if the response can never fit, or with the context's error.
+// rpctypes.ErrGRPCRequestTooManyRequests if too many calls wait, with ResourceExhausted if the response can never fit, or with
+// the context's error.
 func (c Call) Reserve(ctx context.Context, bytes int64) error {
 	if most := c.MaxBytes(); bytes > most {
 		return status.Errorf(codes.ResourceExhausted, "the response exceeds the memory limit of the proxy: it needs at least %s, "+
@@ -48,7 +46,8 @@ func (c Call) Extend(bytes int64) bool { return c.hold.Extend(bytes) }
 // Keep charges memory until the call ends, and reports whether it is granted. A negative size returns it earlier.
 func (c Call) Keep(bytes int64) bool { return c.hold.Keep(bytes) }
 
-// Park declares that the call may wait for other calls, so that it leaves them the memory for requests. Error: ErrBusy.
+// Park declares that the call may wait for other calls, so that it leaves them the memory for requests.
+// Error: rpctypes.ErrGRPCRequestTooManyRequests.
 func (c Call) Park() error { return c.hold.Park() }
 
 // Reset aborts the call, so that its transport frees what the client has not read.

@@ -10,9 +10,11 @@ import (
 	"net"
 	"net/http"
 	"sync/atomic"
+	"time"
 
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
 
 	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/internal/limits/connlimit"
@@ -126,9 +128,16 @@ func BusyClients(b *budget.Budget) (addrs []net.Addr) {
 func (g *Guard) Account(server *http.Server) { Account(server, g.budget) }
 
 // GRPCOptions are the options of NewGRPCServer.
-type GRPCOptions = rpc.ProxyOptions
+type GRPCOptions struct {
+	Credentials      credentials.TransportCredentials
+	MaxMessageBytes  int
+	KeepAliveMinTime time.Duration
+	Logger           *zap.Logger
+	// Additional options must not change how messages are read or encoded. Their interceptors run once a call is admitted.
+	Additional []grpc.ServerOption
+}
 
 // NewGRPCServer returns a server that charges the calls of the services that are added with the registrar.
 func (g *Guard) NewGRPCServer(o GRPCOptions) (*grpc.Server, grpc.ServiceRegistrar) {
-	return rpc.NewProxyServer(g.budget, o)
+	return rpc.NewProxyServer(g.budget, o.Logger, o.Credentials, o.MaxMessageBytes, o.KeepAliveMinTime, o.Additional...)
 }

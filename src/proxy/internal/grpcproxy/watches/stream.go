@@ -55,7 +55,7 @@ func (s *Server) Watch(client grpc.BidiStreamingServer[pb.WatchRequest, pb.Watch
 		requests: make(chan *request, maxQueuedRequests), failed: make(chan error, 1), watchers: map[int64]*watcher{},
 	}
 	if !st.keep(streamBytes) {
-		return overload.ErrBusy
+		return rpctypes.ErrGRPCRequestTooManyRequests
 	}
 	s.streams.Store(st, nil)
 	defer st.close()
