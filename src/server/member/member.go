@@ -18,12 +18,24 @@ import (
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/base/health"
 	"quoin.dev/server/internal/cluster/autocluster"
+	"quoin.dev/server/internal/cluster/clusterversion"
+	"quoin.dev/server/internal/cluster/reconfig"
 	"quoin.dev/server/internal/consensus/leadership"
 	"quoin.dev/server/internal/consensus/peer"
+	"quoin.dev/server/internal/consensus/raftnode"
 	"quoin.dev/server/internal/data/datadir"
+	"quoin.dev/server/internal/data/snapshotter"
 	"quoin.dev/server/internal/data/store"
+	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/internal/limits/memlimit"
+	"quoin.dev/server/internal/request/access"
+	"quoin.dev/server/internal/request/leasekeeper"
+	"quoin.dev/server/internal/request/proposal"
+	"quoin.dev/server/internal/request/redirect"
+	"quoin.dev/server/internal/safety/compare"
+	"quoin.dev/server/internal/safety/fence"
 	"quoin.dev/server/internal/safety/repair"
 )
 
@@ -83,8 +95,61 @@ func (o Options) withFileSystems() Options {
 	return o
 }
 
-// Member is a running member. The exported fields of its layers are for callers, and must not be reassigned.
+// Member is a running member. Its exported fields are for callers, and must not be reassigned.
 type Member struct {
+	// Config must not be modified.
+	Config *config.Config
+	// Meter holds the counters.
+	Meter *Meter
+	// Health holds the conditions, and says what they allow.
+	Health *health.State
+	// LeaderTracker knows whether there is a leader.
+	LeaderTracker *leadership.Tracker
+	// Budget is the part of the memory budget that clients draw from.
+	Budget *budget.Budget
+	// Repairs records damage and its repair.
+	Repairs *repair.Recorder
+
+	// ID identifies this member, and ClusterID its cluster.
+	ID, ClusterID uint64
+	// Store is the applied state. Its View does not check whether the data may go to clients; Member.Read does.
+	Store *store.Store
+	// Fence keeps members that have lost data out of raft.
+	Fence *fence.Fence
+
+	// Node is raft.
+	Node *raftnode.Node
+	// Topology tells which members there are, and which of them are connected.
+	Topology leadership.Topology
+	// Leadership transfers leadership.
+	Leadership *leadership.Controller
+	// Links follows the membership, and signals the removal of this member.
+	Links *reconfig.Links
+
+	// Proposer sends requests through the log without a check of permissions. Clients need Member.ProposeFor.
+	Proposer *proposal.Proposer
+	// Access identifies clients and checks their permissions.
+	Access *access.Guard
+	// Leases renews, lists and expires leases.
+	Leases *leasekeeper.Keeper
+	// Snapshots takes snapshots, and copies the database for peers and clients.
+	Snapshots *snapshotter.Snapshotter
+
+	// Reconfig adds, promotes, updates and removes members.
+	Reconfig *reconfig.Changer
+	// Versions sets the cluster version, and runs downgrades.
+	Versions *clusterversion.Manager
+	// Readiness tells whether this member has joined its cluster.
+	Readiness *reconfig.ReadinessChecker
+
+	// Monitor finds out whether raft, the disk and the applier make progress.
+	Monitor *health.Monitor
+	// Redirects tells whether clients should be sent to another member.
+	Redirects *redirect.Monitor
+	// Arbiter compares the data with the peers'.
+	Arbiter *compare.Arbiter
+
+	// The layers hold all components. The fields above repeat those that callers use, since go doc does not show promoted fields.
 	baseLayer
 	dataLayer
 	consensusLayer

@@ -22,7 +22,8 @@ import (
 )
 
 // This file has the order of construction. Each layer is a struct of components, and one function builds it from the layers below.
-// A layer does not change once it is built. A call to a component that is built later goes through hooks.
+// A layer does not change once it is built. A call to a component that is built later goes through hooks. The fence is the exception:
+// it opens with the data directory, because raft and the transport consult it, and newSafetyLayer sets its Deps before it runs.
 //
 //	baseLayer ─▶ dataLayer ─▶ consensusLayer ─▶ requestLayer ─▶ clusterLayer ─▶ safetyLayer
 //
@@ -77,7 +78,16 @@ func wire(o Options, b baseLayer, d dataLayer, up *hooks) (*Member, error) {
 	up.resident = func() int64 { return residentBytes(b, d, r) }
 	up.publisher = k.publisher
 	up.standing, up.arbiter = s.standing, s.Arbiter
-	return &Member{baseLayer: b, dataLayer: d, consensusLayer: c, requestLayer: r, clusterLayer: k, safetyLayer: s}, nil
+	return &Member{
+		baseLayer: b, dataLayer: d, consensusLayer: c, requestLayer: r, clusterLayer: k, safetyLayer: s,
+
+		Config: b.Config, Meter: b.Meter, Health: b.Health, LeaderTracker: b.LeaderTracker, Budget: b.Budget, Repairs: b.Repairs,
+		ID: d.ID, ClusterID: d.ClusterID, Store: d.Store, Fence: d.Fence,
+		Node: c.Node, Topology: c.Topology, Leadership: c.Leadership, Links: c.Links,
+		Proposer: r.Proposer, Access: r.Access, Leases: r.Leases, Snapshots: r.Snapshots,
+		Reconfig: k.Reconfig, Versions: k.Versions, Readiness: k.Readiness,
+		Monitor: s.Monitor, Redirects: s.Redirects, Arbiter: s.Arbiter,
+	}, nil
 }
 
 // twentyEachMinute returns a logger that logs each message at most twenty times per minute. A member of another cluster is rejected

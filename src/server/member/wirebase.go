@@ -27,18 +27,12 @@ import (
 
 // baseLayer holds what needs no open file. A repair uses it after the start has failed.
 type baseLayer struct {
-	// Config must not be modified.
-	Config *config.Config
-	// Meter holds the counters.
-	Meter *Meter
-	// Health holds the conditions, and says what they allow.
-	Health *health.State
-	// LeaderTracker knows whether there is a leader.
+	Config        *config.Config
+	Meter         *Meter
+	Health        *health.State
 	LeaderTracker *leadership.Tracker
-	// Budget is the part of the memory budget that clients draw from.
-	Budget *budget.Budget
-	// Repairs records damage and its repair.
-	Repairs *repair.Recorder
+	Budget        *budget.Budget
+	Repairs       *repair.Recorder
 
 	logger  *zap.Logger
 	tasks   *meter.Tasks

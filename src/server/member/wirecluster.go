@@ -12,11 +12,8 @@ import (
 
 // clusterLayer holds what joins, changes and upgrades the cluster.
 type clusterLayer struct {
-	// Reconfig adds, promotes, updates and removes members.
-	Reconfig *reconfig.Changer
-	// Versions sets the cluster version, and runs downgrades.
-	Versions *clusterversion.Manager
-	// Readiness tells whether this member has joined its cluster.
+	Reconfig  *reconfig.Changer
+	Versions  *clusterversion.Manager
 	Readiness *reconfig.ReadinessChecker
 
 	publisher *bootstrap.Publisher

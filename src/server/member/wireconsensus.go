@@ -25,16 +25,11 @@ import (
 
 // consensusLayer holds raft and the connections to the peers.
 type consensusLayer struct {
-	// Node is raft.
-	Node *raftnode.Node
-	// Topology tells which members there are, and which of them are connected.
-	Topology leadership.Topology
-	// Leadership transfers leadership.
+	Node       *raftnode.Node
+	Topology   leadership.Topology
 	Leadership *leadership.Controller
-	// Handover finds members that should not lead.
-	Handover *leadership.Monitor
-	// Links follows the membership, and signals the removal of this member.
-	Links *reconfig.Links
+	Handover   *leadership.Monitor // finds members that should not lead
+	Links      *reconfig.Links
 
 	transport *peer.Transport
 	ids       *proposal.IDs // of read index requests and proposals

@@ -35,12 +35,9 @@ const listenFirst = 300 * time.Millisecond
 
 // dataLayer holds the open data directory.
 type dataLayer struct {
-	// ID identifies this member, and ClusterID its cluster.
 	ID, ClusterID uint64
-	// Store is the applied state. Its View does not check whether the data may go to clients; Member.Read does.
-	Store *store.Store
-	// Fence keeps members that have lost data out of raft. It has a file in the directory, and newSafetyLayer sets its dependencies.
-	Fence *fence.Fence
+	Store         *store.Store
+	Fence         *fence.Fence // has a file in the directory; newSafetyLayer sets its dependencies
 
 	tokens    auth.TokenProvider
 	footprint *footprint.Guard

@@ -32,13 +32,9 @@ import (
 
 // requestLayer holds a request's way through the log, and the upkeep of the data that needs raft.
 type requestLayer struct {
-	// Proposer sends requests through the log without a check of permissions. Clients need Member.ProposeFor.
-	Proposer *proposal.Proposer
-	// Access identifies clients and checks their permissions.
-	Access *access.Guard
-	// Leases renews, lists and expires leases.
-	Leases *leasekeeper.Keeper
-	// Snapshots takes snapshots, and copies the database for peers and clients.
+	Proposer  *proposal.Proposer
+	Access    *access.Guard
+	Leases    *leasekeeper.Keeper
 	Snapshots *snapshotter.Snapshotter
 
 	alarms    proposal.Alarms

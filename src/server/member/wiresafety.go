@@ -22,12 +22,9 @@ import (
 
 // safetyLayer holds what finds wrong, lost or damaged data, and what watches over the member's health.
 type safetyLayer struct {
-	// Monitor finds out whether raft, the disk and the applier make progress.
-	Monitor *health.Monitor
-	// Redirects tells whether clients should be sent to another member.
+	Monitor   *health.Monitor
 	Redirects *redirect.Monitor
-	// Arbiter compares the data with the peers'.
-	Arbiter *compare.Arbiter
+	Arbiter   *compare.Arbiter
 
 	standing     *standing.Keeper
 	scrubber     *repair.Scrubber
