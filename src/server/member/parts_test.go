@@ -300,7 +300,7 @@ func TestSlowDeletionOfTheDirectoryIsNotDamage(t *testing.T) {
 		m.stopper.Wait()
 		noError(t, os.Remove(m.Store.Path()))
 		var err error
-		m.dir.Watch(nil, func() { noError(t, os.RemoveAll(m.Config.WALPath())) }, func(fatal error) { err = fatal })
+		m.dir.Watch(t.Context(), func() { noError(t, os.RemoveAll(m.Config.WALPath())) }, func(fatal error) { err = fatal })
 		w.Expect(err).To(MatchError(ContainSubstring("changed while the member was running")))
 		w.Expect(damage.As(err)).To(BeNil())
 	})

@@ -85,8 +85,8 @@ func (m *Member) loops() []func() {
 		m.onceReady(func() { m.scrubber.Run(ctx) }), // being ready ends any repair from before the start
 		m.syncWALBound,
 		m.keepReserve,
-		func() { m.dir.Purge(ctx.Done(), m.retention.NeededWAL) },
-		func() { m.dir.Watch(ctx.Done(), m.Health.SetDamaged, m.fatal) },
+		func() { m.dir.Purge(ctx, m.retention.NeededWAL) },
+		func() { m.dir.Watch(ctx, m.Health.SetDamaged, m.fatal) },
 		func() { m.Leadership.ElectAlone(m.dir.Forcing) },
 		m.Leadership.ElectSoon,
 		m.monitorLinks,

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"quoin.dev/api/usagepb"
+	"quoin.dev/pkg/sleep"
 )
 
 // maxProfileSeconds bounds a CPU profile.
@@ -61,10 +62,8 @@ func profileCPU(ctx context.Context, w io.Writer, d time.Duration) error {
 		return status.Error(codes.FailedPrecondition, "another CPU profile is being recorded")
 	}
 	defer pprof.StopCPUProfile()
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return status.FromContextError(ctx.Err()).Err()
+	if err := sleep.For(ctx, d); err != nil {
+		return status.FromContextError(err).Err()
 	}
+	return nil
 }

@@ -10,6 +10,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/pkg/sleep"
+
 	"quoin.dev/storage/backend"
 	"quoin.dev/storage/mvcc/index"
 	"quoin.dev/storage/schema"
@@ -253,7 +255,7 @@ func (c *compactor) delete(j *compaction) (deleted int, err error) {
 		took := time.Since(begun)
 		c.s.o.Meter.IndexPause.Observe(took)
 		if worked += took; worked >= pauseAfter {
-			if err := c.pause(pauseFor(worked)); err != nil {
+			if err := sleep.For(c.ctx, pauseFor(worked)); err != nil {
 				return deleted, err
 			}
 			worked = 0
@@ -281,7 +283,7 @@ func (c *compactor) delete(j *compaction) (deleted int, err error) {
 func (c *compactor) retire(gone *revisionSorter) (sortedRevs, error) {
 	begun := time.Now()
 	err := gone.sort(func() error {
-		err := c.pause(pauseFor(time.Since(begun)))
+		err := sleep.For(c.ctx, pauseFor(time.Since(begun)))
 		begun = time.Now()
 		return err
 	})
@@ -327,11 +329,11 @@ func (c *compactor) deleteRows(j *compaction, rows sortedRevs) error {
 		c.s.b.DeleteLater(backend.Key, rowKeys(batch)...)
 		j.passed.Add(int64(len(batch)))
 		c.s.o.Meter.RowsPause.Since(begun)
-		if err := c.pause(c.s.o.CompactionPause); err != nil {
+		if err := sleep.For(c.ctx, c.s.o.CompactionPause); err != nil {
 			return err
 		}
 		for c.s.b.PendingDeletes() >= maxPendingDeletes {
-			if err := c.pause(c.s.o.CompactionPause); err != nil {
+			if err := sleep.For(c.ctx, c.s.o.CompactionPause); err != nil {
 				return err
 			}
 		}
@@ -350,13 +352,4 @@ func rowKeys(revs []index.Rev) [][]byte {
 		keys[i] = buffer[at:len(buffer):len(buffer)]
 	}
 	return keys
-}
-
-func (c *compactor) pause(d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-c.ctx.Done():
-		return c.ctx.Err()
-	}
 }

@@ -7,6 +7,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/pkg/sleep"
+
 	"quoin.dev/server/config"
 	"quoin.dev/server/embed"
 	"quoin.dev/storage/forcenew"
@@ -28,10 +30,8 @@ func (p *process) paused(ctx context.Context) <-chan struct{} {
 	requested, dir := make(chan struct{}), p.cfg.DataDir
 	go func() {
 		for !forcenew.Paused(dir) {
-			select {
-			case <-ctx.Done():
+			if sleep.For(ctx, pausePoll) != nil {
 				return
-			case <-time.After(pausePoll):
 			}
 		}
 		close(requested)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"quoin.dev/pkg/sleep"
 )
 
 // sameURLs compares two lists of URLs, first as text and then by resolved address, since one side may use a host name and the
@@ -34,10 +36,8 @@ func (o Options) resolve(ctx context.Context, url, host string) ([]string, error
 		}
 		// In a new deployment, DNS records may appear shortly after the members start.
 		o.log("failed to resolve a peer URL; retrying", url, err)
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, cmp.Or(o.RetryPause, time.Second)) != nil {
 			return nil, fmt.Errorf("failed to resolve %s within %s: %v", url, resolveTimeout, err)
-		case <-time.After(cmp.Or(o.RetryPause, time.Second)):
 		}
 	}
 }

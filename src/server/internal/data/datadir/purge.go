@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -11,6 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/pkg/vfs"
 
 	"quoin.dev/storage/wal"
@@ -34,17 +36,15 @@ type Needed struct {
 	FreeBytes int64  // that they must leave on the disk
 }
 
-// Purge deletes obsolete WAL segments and snapshots beyond --max-wals and --max-snapshots, until stop is closed.
-func (d *Dir) Purge(stop <-chan struct{}, needed func() Needed) {
+// Purge deletes obsolete WAL segments and snapshots beyond --max-wals and --max-snapshots, until ctx ends.
+func (d *Dir) Purge(ctx context.Context, needed func() Needed) {
 	for {
 		interval := purgeInterval
 		if d.ExtraWALBytes() > 0 {
 			interval = extraInterval
 		}
-		select {
-		case <-stop:
+		if sleep.For(ctx, interval) != nil {
 			return
-		case <-time.After(interval):
 		}
 		d.PurgeWAL(needed())
 		d.purgeSnapshots(0)

@@ -2,37 +2,32 @@ package datadir
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"quoin.dev/pkg/damage"
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/pkg/vfs"
 )
 
 // watchInterval bounds how long a member acknowledges writes to files that a restart would not find.
 const watchInterval = 500 * time.Millisecond
 
-// Watch calls fatal if the database or the WAL is deleted, moved or replaced. It returns then, or when stop is closed.
+// Watch calls fatal if the database or the WAL is deleted, moved or replaced. It returns then, or when ctx ends.
 //
 // A single missing file is reported as damage, which a restart repairs. But it may also be the first of a directory that is being
 // deleted, and a restart would then create an empty cluster. So Watch calls suspend, and looks again before it decides.
-func (d *Dir) Watch(stop <-chan struct{}, suspend func(), fatal func(error)) {
-	if err := watchFiles(stop, d.checkFiles, suspend); err != nil {
+func (d *Dir) Watch(ctx context.Context, suspend func(), fatal func(error)) {
+	if err := watchFiles(ctx, d.checkFiles, suspend); err != nil {
 		fatal(err)
 	}
 }
 
-// watchFiles calls check until that fails or stop is closed.
-func watchFiles(stop <-chan struct{}, check func() error, suspend func()) error {
-	wait := func() bool {
-		select {
-		case <-stop:
-			return false
-		case <-time.After(watchInterval):
-			return true
-		}
-	}
+// watchFiles calls check until that fails or ctx ends.
+func watchFiles(ctx context.Context, check func() error, suspend func()) error {
+	wait := func() bool { return sleep.For(ctx, watchInterval) == nil }
 	for wait() {
 		first := check()
 		if first == nil {

@@ -25,7 +25,7 @@ func TestWatchLooksTwiceAtAMissingFile(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			suspended := false
-			err := watchFiles(nil, func() (err error) {
+			err := watchFiles(t.Context(), func() (err error) {
 				err, c.findings = c.findings[0], c.findings[1:]
 				return err
 			}, func() { suspended = true })

@@ -101,7 +101,7 @@ func (m *member) fill(d *datadir.Dir, withSnapshot bool) {
 	for i, added := range founders {
 		data, err := proto.Marshal(membership.AddChange(added))
 		m.Expect(err).NotTo(HaveOccurred())
-		entries[i].Term, entries[i].Type, entries[i].Data = new(uint64(bootstrapTerm)), raftpb.EntryConfChange.Enum(), data
+		entries[i].Term, entries[i].Type, entries[i].Data = new(uint64(membership.BootstrapTerm)), raftpb.EntryConfChange.Enum(), data
 	}
 	m.Expect(d.WAL.Append(&raftpb.HardState{Term: new(uint64(lastTerm)), Commit: new(uint64(walStart))}, entries)).To(Succeed())
 	if withSnapshot {

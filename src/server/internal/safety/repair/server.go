@@ -24,12 +24,8 @@ import (
 	"quoin.dev/storage/state/membership"
 )
 
-const (
-	// maxTransfers bounds the databases that a member sends at once. Each may need as much disk space as the database.
-	maxTransfers = 2
-	// bootstrapTerm is the term of the entries that a new or restored member writes itself.
-	bootstrapTerm = 1
-)
+// maxTransfers bounds the databases that a member sends at once. Each may need as much disk space as the database.
+const maxTransfers = 2
 
 // Server helps peers to repair themselves. The exported fields are its dependencies.
 type Server struct {
@@ -177,7 +173,7 @@ func (s *Server) serveDatabase(w http.ResponseWriter, r *request) error {
 	defer db.Close()
 	// The term is read after the position, so it is at least the one in which this member learned that the position is committed.
 	h := header{Term: s.Node.Status().HardState.GetTerm(), Bytes: size}
-	if term := position.GetMetadata().GetTerm(); term <= bootstrapTerm || h.Term < term {
+	if term := position.GetMetadata().GetTerm(); term <= membership.BootstrapTerm || h.Term < term {
 		return errors.New("it has not applied an entry of a leader yet, or is stopping")
 	}
 	if h.Snapshot, err = proto.Marshal(position); err != nil {

@@ -134,7 +134,7 @@ func TestDatabaseGoesOnlyToAMemberOfTheSameHistory(t *testing.T) {
 		{"a rolled-back helper", func(h *helper, _ *request) { h.state.Rejoining = true }, 503},
 		{"an empty helper", func(h *helper, _ *request) { h.state.History = lineage.History{} }, 503},
 		{"an unreadable database", func(h *helper, _ *request) { h.unreadable = failure }, 503},
-		{"a database from before the first leader", func(h *helper, _ *request) { *h.position.Term = bootstrapTerm }, 503},
+		{"a database from before the first leader", func(h *helper, _ *request) { *h.position.Term = membership.BootstrapTerm }, 503},
 		{"a helper that has stopped", func(h *helper, _ *request) { h.term = 0 }, 503},
 		{"the last free transfer", func(h *helper, _ *request) { h.transfers.Store(maxTransfers - 1) }, 200},
 		{"too many transfers", func(h *helper, _ *request) { h.transfers.Store(maxTransfers) }, 503},
