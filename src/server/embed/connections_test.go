@@ -10,7 +10,6 @@ import (
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/server/internal/limits/budget"
 	"quoin.dev/server/internal/limits/memlimit"
 )
 
@@ -53,8 +52,8 @@ func TestLeakingClientLocksNobodyOut(t *testing.T) {
 		return s.limits.client.Stats().ClosedIdle
 	}
 	const room = 100
-	for s.limits.memory.Allows(room*budget.ConnectionBytes, memlimit.Full) {
-		s.limits.memory.Add(budget.ConnectionBytes)
+	for s.limits.memory.Allows(room*memlimit.ConnectionBytes, memlimit.Full) {
+		s.limits.memory.Add(memlimit.ConnectionBytes)
 	}
 	for range room {
 		leak()

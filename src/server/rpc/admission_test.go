@@ -245,7 +245,7 @@ func TestUnreadResponseIsResetWhenMemoryIsShort(t *testing.T) {
 
 		w.Expect(starve(s.m.Budget, 20, func() {})).To(BeEquivalentTo(1))
 		w.Expect(s.used(budget.LargeResponses)).To(BeZero())
-		w.Expect(connections-s.used(budget.Connections)).To(BeNumerically("<", budget.ConnectionBytes), "the connection stays open")
+		w.Expect(connections-s.used(budget.Connections)).To(BeNumerically("<", memlimit.ConnectionBytes), "the connection stays open")
 		w.Expect(unread.Recv()).Error().To(MatchError(ContainSubstring("RST_STREAM")))
 		slow.put(t, "k", "")
 	})

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"quoin.dev/server/internal/limits/budget"
+	"quoin.dev/server/internal/limits/memlimit"
 )
 
 // choppedConn returns its bytes in random pieces, and resets a stream now and then.
@@ -99,7 +100,7 @@ func TestClosedConnectionHoldsNothing(t *testing.T) {
 		w, b := NewWithT(t), budget.New(budget.Options{LimitBytes: 1 << 30})
 		leaving, leave := context.WithCancel(t.Context())
 		conn, _ := accountedPipe(t, b, func() context.Context { return leaving })
-		w.Expect(b.Stats().UsedBytes[budget.Connections]).To(BeEquivalentTo(budget.ConnectionBytes))
+		w.Expect(b.Stats().UsedBytes[budget.Connections]).To(BeEquivalentTo(memlimit.ConnectionBytes))
 		w.Expect(conn.client.Begin(new(budget.Hold), budget.Stream, nil)).To(Succeed())
 		for range 2 {
 			w.Expect(conn.Close()).To(Succeed())

@@ -16,7 +16,7 @@ func FuzzOptions(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		o, err := Parse(text)
 		switch {
-		case err != nil && !errors.Is(err, ErrInvalidOptions) && !errors.Is(err, ErrMissingKey):
+		case err != nil && !errors.Is(err, errInvalidOptions) && !errors.Is(err, errMissingKey):
 			t.Errorf("%q: %v", text, err)
 		case err == nil && o.kind == kindJWT && (o.method == nil || o.ttl < time.Second || o.files == keyFiles{}):
 			t.Errorf("%q is understood as %+v", text, o)

@@ -69,7 +69,7 @@ func readKeyFile(path string) ([]byte, error) {
 		return nil, invalid("%v", err)
 	}
 	if len(bytes.TrimSpace(data)) == 0 {
-		return nil, fmt.Errorf("%w: %s is empty", ErrMissingKey, path)
+		return nil, fmt.Errorf("%w: %s is empty", errMissingKey, path)
 	}
 	return data, nil
 }
@@ -90,12 +90,12 @@ func weakness(method jwt.SigningMethod, data keyData) error {
 func newKeyring(method jwt.SigningMethod, data keyData) (*keyring, error) {
 	if _, symmetric := method.(*jwt.SigningMethodHMAC); symmetric {
 		if len(data.private) == 0 {
-			return nil, ErrMissingKey
+			return nil, errMissingKey
 		}
 		return &keyring{signing: data.private, verifying: []jwt.VerificationKey{data.private}}, nil
 	}
 	if len(data.public) == 0 && len(data.private) == 0 {
-		return nil, ErrMissingKey
+		return nil, errMissingKey
 	}
 	ring := &keyring{}
 	for _, block := range publicBlocks(data.public) {
@@ -126,7 +126,7 @@ func newKeyring(method jwt.SigningMethod, data keyData) (*keyring, error) {
 	case len(ring.verifying) == 0:
 		ring.verifying = []jwt.VerificationKey{signer.Public()}
 	case !containsKey(ring.verifying, signer.Public()):
-		return nil, fmt.Errorf("%w: %s, %s", ErrKeyMismatch, data.files.public, data.files.private)
+		return nil, fmt.Errorf("%w: %s, %s", errKeyMismatch, data.files.public, data.files.private)
 	}
 	return ring, nil
 }

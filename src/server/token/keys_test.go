@@ -17,7 +17,7 @@ func TestKeyFilesAreBounded(t *testing.T) {
 		return must(Parse(keep(t, "", strings.Repeat("s", size)).option("HS256"))).CheckFiles()
 	}
 	w.Expect(check(1 << 20)).To(Succeed())
-	w.Expect(check(1<<20 + 1)).To(And(MatchError(ErrInvalidOptions), MatchError(ContainSubstring("is larger than 1 MiB"))))
+	w.Expect(check(1<<20 + 1)).To(And(MatchError(errInvalidOptions), MatchError(ContainSubstring("is larger than 1 MiB"))))
 }
 
 // The files are read every second. A new file gets the lowest free descriptor, which shows how many are in use.
@@ -39,7 +39,7 @@ func TestKeyFilesAreClosed(t *testing.T) {
 // Anyone could sign with an empty HMAC secret.
 func TestKeyringNeedsAKey(t *testing.T) {
 	for method := range methods {
-		NewWithT(t).Expect(newKeyring(jwt.GetSigningMethod(method), keyData{})).Error().To(MatchError(ErrMissingKey), method)
+		NewWithT(t).Expect(newKeyring(jwt.GetSigningMethod(method), keyData{})).Error().To(MatchError(errMissingKey), method)
 	}
 }
 

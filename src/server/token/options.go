@@ -13,11 +13,11 @@ import (
 
 // Errors of settings and keys, with the texts that etcd has for them.
 var (
-	ErrInvalidOptions = errors.New("auth: invalid auth options")
-	ErrMissingKey     = errors.New("auth: missing key data")
-	ErrKeyMismatch    = errors.New("auth: public and private keys don't match")
-	// ErrVerifyOnly means that a token was requested from a member that has only a public key.
-	ErrVerifyOnly = errors.New("auth: token signing attempted with verify-only key")
+	errInvalidOptions = errors.New("auth: invalid auth options")
+	errMissingKey     = errors.New("auth: missing key data")
+	errKeyMismatch    = errors.New("auth: public and private keys don't match")
+	// errVerifyOnly means that a token was requested from a member that has only a public key.
+	errVerifyOnly = errors.New("auth: token signing attempted with verify-only key")
 )
 
 // Kinds of tokens.
@@ -40,8 +40,8 @@ type Options struct {
 	ttl    time.Duration
 }
 
-// Parse reads the text of --auth-token without opening a file. Errors: ErrInvalidOptions
-// with the reason, ErrMissingKey.
+// Parse reads the text of --auth-token without opening a file. Errors: errInvalidOptions
+// with the reason, errMissingKey.
 func Parse(text string) (Options, error) {
 	kind, rest, some := strings.Cut(text, ",")
 	values := map[string]string{}
@@ -74,7 +74,7 @@ func parseJWT(values map[string]string) (Options, error) {
 	}
 	_, symmetric := o.method.(*jwt.SigningMethodHMAC)
 	if o.files.private == "" && (symmetric || o.files.public == "") {
-		return Options{}, ErrMissingKey
+		return Options{}, errMissingKey
 	}
 	if text, given := values["ttl"]; given {
 		var err error
@@ -115,5 +115,5 @@ func (o Options) Weakness() error {
 }
 
 func invalid(format string, args ...any) error {
-	return fmt.Errorf("%w: %s", ErrInvalidOptions, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: %s", errInvalidOptions, fmt.Sprintf(format, args...))
 }

@@ -52,12 +52,12 @@ func TestParseRefuses(t *testing.T) {
 		"jwt,sign-method=RS256,pub-key=k,ttl=-5s": "ttl must be at least 1s, got -5s",
 	} {
 		_, err := Parse(text)
-		w.Expect(err).To(MatchError(ErrInvalidOptions), text)
+		w.Expect(err).To(MatchError(errInvalidOptions), text)
 		w.Expect(err).To(MatchError(And(HavePrefix("auth: invalid auth options: "), ContainSubstring(why))), text)
 	}
 	for _, text := range []string{"jwt,sign-method=RS256", "jwt,sign-method=HS256", "jwt,sign-method=HS256,pub-key=k"} {
 		_, err := Parse(text)
-		w.Expect(err).To(MatchError(ErrMissingKey), text)
+		w.Expect(err).To(MatchError(errMissingKey), text)
 	}
 }
 

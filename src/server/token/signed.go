@@ -120,7 +120,7 @@ func (s *jwtProvider) Secret() (string, error) { return "", nil }
 func (s *jwtProvider) Assign(user string, revision uint64, _ string, _ uint64) (string, error) {
 	key := s.state.Load().signing
 	if key == nil {
-		return "", ErrVerifyOnly
+		return "", errVerifyOnly
 	}
 	return jwt.NewWithClaims(s.method, jwt.MapClaims{
 		"username": user,
@@ -137,7 +137,7 @@ func (s *jwtProvider) Lookup(_ context.Context, token string, _ uint64) (auth.Id
 	if !ok {
 		var err error
 		if known, err = s.verify(state, token); err != nil {
-			s.logger.Debug("rejected a JWT", zap.String("token-fingerprint", Fingerprint(token)), zap.Error(err))
+			s.logger.Debug("rejected a JWT", zap.String("token-fingerprint", fingerprint(token)), zap.Error(err))
 			return auth.Identity{}, false
 		}
 		state.addToCache(token, known)

@@ -319,7 +319,7 @@ func TestKeys(t *testing.T) {
 			p := startSigned(t, f.option(c.method), zap.NewNop())
 			token, err := p.Assign("alice", 1, "", 0)
 			if c.private == "" {
-				w.Expect(err).To(MatchError(ErrVerifyOnly))
+				w.Expect(err).To(MatchError(errVerifyOnly))
 				return
 			}
 			w.Expect(err).NotTo(HaveOccurred())
@@ -329,13 +329,13 @@ func TestKeys(t *testing.T) {
 	for _, f := range []files{keep(t, "", "\n"), keep(t, public("rsa"), "\n"), keep(t, "\n", private("rsa"))} {
 		for _, method := range []string{"HS256", "RS256"} {
 			if f.public == "" || method == "RS256" {
-				NewWithT(t).Expect(must(Parse(f.option(method))).CheckFiles()).To(MatchError(ErrMissingKey), "%s %v", method, f)
+				NewWithT(t).Expect(must(Parse(f.option(method))).CheckFiles()).To(MatchError(errMissingKey), "%s %v", method, f)
 			}
 		}
 	}
 	for _, path := range []string{"/nowhere/key", t.TempDir(), "/dev/zero"} {
 		o := must(Parse("jwt,sign-method=RS256,pub-key=" + path))
-		NewWithT(t).Expect(o.CheckFiles()).To(MatchError(ErrInvalidOptions), path)
+		NewWithT(t).Expect(o.CheckFiles()).To(MatchError(errInvalidOptions), path)
 	}
 }
 

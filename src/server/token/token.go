@@ -35,8 +35,8 @@ func New(o Options, env Env) (auth.TokenProvider, error) {
 	return noopProvider{}, nil
 }
 
-// Fingerprint identifies a token in logs without revealing it.
-func Fingerprint(token string) string {
+// fingerprint identifies a token in logs without revealing it.
+func fingerprint(token string) string {
 	sum := sha256.Sum256([]byte(token))
 	return hex.EncodeToString(sum[:6])
 }

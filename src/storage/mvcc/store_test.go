@@ -217,7 +217,7 @@ func TestConcurrentReaders(t *testing.T) {
 	index := uint64(0)
 	write := func(i int) {
 		txn := s.Begin()
-		if e, ok := txn.Get([]byte("k00")); ok && len(Value(txn.Raw(e))) == 0 {
+		if e, ok := txn.Get([]byte("k00")); ok && len(Value(txn.row(&e.e))) == 0 {
 			t.Error("an empty value")
 		}
 		for k := range keys {
@@ -465,7 +465,7 @@ func TestDamagedPage(t *testing.T) {
 	func() {
 		defer func() { err, _ = recover().(error) }()
 		e, _ := txn.Get([]byte("a"))
-		txn.Raw(e)
+		txn.row(&e.e)
 	}()
 	if changes := txn.End(); damage.As(err) == nil || len(changes) > 0 || s.Revision() != 2 {
 		t.Errorf("got %v, %d changes and revision %d", err, len(changes), s.Revision())

@@ -371,7 +371,7 @@ func (w *twin) txn() {
 			if ok != (len(rows) == 1) {
 				w.t.Fatalf("get %q: %v, want %v", key, ok, rows)
 			}
-			if ok && (!bytes.Equal(txn.Raw(e), rows[0].encoded()) || e.Mod != rows[0].main || e.Create != rows[0].create || e.Version != rows[0].version || leaseID(txn.Raw(e)) != rows[0].lease) {
+			if ok && (!bytes.Equal(txn.row(&e.e), rows[0].encoded()) || e.Mod != rows[0].main || e.Create != rows[0].create || e.Version != rows[0].version || leaseID(txn.row(&e.e)) != rows[0].lease) {
 				w.t.Fatalf("get %q: %+v, want %+v", key, e, rows[0])
 			}
 		}

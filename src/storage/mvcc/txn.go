@@ -157,9 +157,6 @@ func publicEntry(e entry) Entry {
 	return Entry{Key: e.key, Create: e.create, Mod: e.mod, Version: e.version, e: e}
 }
 
-// Raw returns the encoded mvccpb.KeyValue of an entry, valid until End. Value extracts its value.
-func (t *Txn) Raw(e Entry) []byte { return t.row(&e.e) }
-
 // Each calls fn for the keys of [key, end) as of now, in order, until it returns false. fn must not change the store.
 func (t *Txn) Each(key, end []byte, fn func(Entry) bool) {
 	for _, e := range t.collect(key, end) {

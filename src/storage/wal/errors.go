@@ -18,8 +18,8 @@ var (
 	ErrMarkNotFound = errors.New("wal: no snapshot record for this snapshot")
 	// errNoConfState reports a snapshot mark without the membership it covers.
 	errNoConfState = errors.New("wal: a snapshot record needs the membership (conf state)")
-	// ErrClosed reports the use of a closed WAL.
-	ErrClosed = errors.New("wal: closed")
+	// errClosed reports the use of a closed WAL.
+	errClosed = errors.New("wal: closed")
 	// ErrMissingSegment reports a hole in the sequence of segments.
 	ErrMissingSegment = errors.New("wal: a segment is missing")
 )

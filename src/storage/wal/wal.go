@@ -231,7 +231,7 @@ func closeAll(held []heldSegment) error {
 func (w *WAL) Close() error {
 	w.writing.Lock()
 	defer w.writing.Unlock()
-	if errors.Is(w.err, ErrClosed) {
+	if errors.Is(w.err, errClosed) {
 		return nil
 	}
 	var err error
@@ -242,7 +242,7 @@ func (w *WAL) Close() error {
 			w.noteSynced()
 		}
 	}
-	w.err = ErrClosed
+	w.err = errClosed
 	err = errors.Join(err, w.bound.close())
 	spareErr := w.spare.close()
 	w.holding.Lock()

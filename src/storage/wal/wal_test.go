@@ -70,7 +70,7 @@ func TestReopenAppend(t *testing.T) {
 	g.Expect(m.Write.Snapshot().Count).To(BeEquivalentTo(2))
 	g.Expect(m.WrittenBytes.Load()).To(BeNumerically(">", 100))
 	must(t, w.Close(), w.Close())
-	g.Expect(w.Append(nil, entries(6, 6, 1))).To(MatchError(ErrClosed))
+	g.Expect(w.Append(nil, entries(6, 6, 1))).To(MatchError(errClosed))
 	g.Expect(names(t, mem, "/member")).To(Equal([]string{"wal"}))
 	g.Expect(names(t, mem, "/member/wal")).To(Equal([]string{SyncedFile, "0000000000000000-0000000000000000.wal"}), "a clean stop removes the spare")
 

@@ -69,7 +69,7 @@ func (w *witness) admit(ctx context.Context) error {
 	defer context.AfterFunc(w.ctx, func() { time.AfterFunc(confirmGrace, cancel) })()
 	err := w.member.Confirm(ctx, w.current)
 	switch {
-	case errors.Is(err, ErrUnconfirmed):
+	case errors.Is(err, errUnconfirmed):
 		w.unconfirmed = true
 	case errors.Is(err, context.Canceled) && w.ctx.Err() != nil:
 		return context.Cause(w.ctx)
@@ -100,7 +100,7 @@ func (w *witness) attest(m *catalog.Manifest, last int64, databaseBytes int64) (
 	if err == nil && (cheap || w.unconfirmed) {
 		doubt, err = w.checkpoint(last)
 	}
-	if errors.Is(err, ErrDiverged) && !errors.Is(ended, ErrLostEnd) {
+	if errors.Is(err, errDiverged) && !errors.Is(ended, errLostEnd) {
 		return nil, err
 	}
 	m.CompactRevision = w.compacted
@@ -128,7 +128,7 @@ func (w *witness) checkpoint(revision int64) (doubt *catalog.Hash, err error) {
 	case !previous.Comparable(again):
 		return doubt, err
 	case previous.Value != again.Value:
-		return nil, fmt.Errorf("%s: %w: its hash at revision %d has changed", w.member.Endpoint, ErrDiverged, previous.Revision)
+		return nil, fmt.Errorf("%s: %w: its hash at revision %d has changed", w.member.Endpoint, errDiverged, previous.Revision)
 	}
 	return nil, nil
 }
@@ -167,7 +167,7 @@ func (s *scheduler) prove(ctx context.Context) error {
 		s.session.unproven.CompareAndSwap(hash, nil)
 	case differs:
 		s.abandoned.Store(new(s.timeline.ID))
-		s.session.end(fmt.Errorf("%w: its hash at revision %d differs from the backups'", ErrDiverged, hash.Revision))
+		s.session.end(fmt.Errorf("%w: its hash at revision %d differs from the backups'", errDiverged, hash.Revision))
 	default:
 		s.unprovable = hash
 	}

@@ -127,7 +127,7 @@ func (f *follower) loop(ctx context.Context, stop <-chan struct{}, batches <-cha
 	}
 	poll := func() error {
 		err := f.poll()
-		if errors.Is(err, ErrDiverged) {
+		if errors.Is(err, errDiverged) {
 			return leave(err)
 		} else if err != nil {
 			f.end(err)

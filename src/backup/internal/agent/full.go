@@ -163,7 +163,7 @@ func (j *fullJob) inspect(ctx context.Context, path string) error {
 		return fmt.Errorf("it is at revision %d, but the cluster has reached %d: check the member with `quoinctl status`", revision, j.minRevision)
 	}
 	// The snapshot is whole, so a member that no longer responds does not matter.
-	if err := j.session.confirm(j.live, j.trail); errors.Is(err, ErrDiverged) {
+	if err := j.session.confirm(j.live, j.trail); errors.Is(err, errDiverged) {
 		return err
 	}
 	j.copy.First, j.copy.Last, j.copy.CompactRevision = revision, revision, max(compacted, 0)

@@ -136,8 +136,8 @@ func (s *scheduler) copyIfDue(ctx context.Context) error {
 	s.Log.Info("starting a full copy", zap.String("reason", reason))
 	doubt := s.session.unproven.Load()
 	c, err := s.fullCopy(ctx, s.session, true)
-	if errors.Is(err, ErrDiverged) {
-		s.session.end(ErrDiverged) // the copy compared an older trail, which says nothing about the last changes
+	if errors.Is(err, errDiverged) {
+		s.session.end(errDiverged) // the copy compared an older trail, which says nothing about the last changes
 	}
 	if err != nil {
 		return err

@@ -42,7 +42,7 @@ func (a *Agent) connect(ctx context.Context, forIncrements bool) (*session, erro
 			return nil, err
 		}
 	}
-	m, err := Connect(ctx, cfg)
+	m, err := connectMember(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func (a *Agent) locate(s *session, forIncrements bool) error {
 	s.timeline = cat.Current(s.status.Cluster)
 	if head := s.timeline.Head(); head.Last > 0 {
 		switch err := a.resume(s, head, forIncrements); {
-		case errors.Is(err, ErrDiverged):
+		case errors.Is(err, errDiverged):
 			s.timeline = &catalog.Timeline{ID: s.timeline.ID}
 			s.timeline.ID.Generation++
 		case errors.Is(err, rpctypes.ErrCompacted) && s.status.Revision > head.Last: // a gap keeps the two parts apart
@@ -98,7 +98,7 @@ func (s *session) startAt(revision int64) error {
 // resume starts the session where the stored history ends. Errors: source.ErrDiverged, rpctypes.ErrCompacted.
 func (a *Agent) resume(s *session, head catalog.Entry, forIncrements bool) error {
 	if s.status.Revision < head.Last || a.hasLeft(s.timeline.ID) {
-		return ErrDiverged
+		return errDiverged
 	}
 	m, err := a.Archive.Manifest(s.ctx, s.timeline, head)
 	if errors.Is(err, archive.ErrNewerFormat) {
@@ -113,7 +113,7 @@ func (a *Agent) resume(s *session, head catalog.Entry, forIncrements bool) error
 		return err
 	}
 	if m.Digest.Contradicts(s.fromDigest) {
-		return ErrDiverged
+		return errDiverged
 	}
 	recorded := m.HashAt(head.Last)
 	if recorded != nil || forIncrements {
@@ -123,7 +123,7 @@ func (a *Agent) resume(s *session, head catalog.Entry, forIncrements bool) error
 	}
 	switch comparable := recorded.Comparable(s.fromHash); {
 	case comparable && recorded.Value != s.fromHash.Value:
-		return ErrDiverged
+		return errDiverged
 	case !comparable || m.Continuity.Unproven:
 		s.unproven.Store(s.fromHash)
 	}
@@ -133,13 +133,13 @@ func (a *Agent) resume(s *session, head catalog.Entry, forIncrements bool) error
 // checkProgress checks that the cluster has not gone back since a manifest was written, and still has the manifest's revision.
 func (s *session) checkProgress(revision int64, m *catalog.Manifest) error {
 	if s.status.RaftIndex < m.RaftIndex { // a restore begins a new log
-		return ErrDiverged
+		return errDiverged
 	}
 	if m.CompactRevision > 1 {
 		if compacted, err := s.member.Compacted(s.ctx, m.CompactRevision-1); err != nil {
 			return err
 		} else if !compacted {
-			return ErrDiverged
+			return errDiverged
 		}
 	}
 	compacted, err := s.member.Compacted(s.ctx, revision)
@@ -151,7 +151,7 @@ func (s *session) checkProgress(revision int64, m *catalog.Manifest) error {
 
 // confirm checks that the member still has the history that the session has seen. It does not mind if nothing is left to compare.
 func (s *session) confirm(ctx context.Context, t *Trail) error {
-	if err := s.member.Confirm(ctx, *t); !errors.Is(err, ErrUnconfirmed) {
+	if err := s.member.Confirm(ctx, *t); !errors.Is(err, errUnconfirmed) {
 		return err
 	}
 	return nil

@@ -19,7 +19,7 @@ import (
 
 const (
 	requestTimeout = 10 * time.Second
-	// followerWait is how long Connect waits for a follower once the leader has answered.
+	// followerWait is how long connectMember waits for a follower once the leader has answered.
 	followerWait = 300 * time.Millisecond
 )
 
@@ -51,9 +51,9 @@ type attempt struct {
 	err    error
 }
 
-// Connect connects to one of the endpoints that has a quorum. It prefers a follower, to spare the leader the work, and takes a member
-// whose disk is stalled only if there is no other.
-func Connect(ctx context.Context, cfg client.Config) (*Member, error) {
+// connectMember connects to one of the endpoints that has a quorum. It prefers a follower, to spare the leader the work, and takes
+// a member whose disk is stalled only if there is no other.
+func connectMember(ctx context.Context, cfg client.Config) (*Member, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	attempts := make(chan attempt)
@@ -119,7 +119,7 @@ func try(ctx context.Context, cfg client.Config, endpoint string) attempt {
 // checkCluster notices when a proxy has moved to another cluster.
 func (m *Member) checkCluster(h *pb.ResponseHeader) error {
 	if id := h.GetClusterId(); id != 0 && m.cluster != 0 && id != m.cluster {
-		return fmt.Errorf("%w: its ID has changed from %x to %x", ErrLostEnd, m.cluster, id)
+		return fmt.Errorf("%w: its ID has changed from %x to %x", errLostEnd, m.cluster, id)
 	}
 	return nil
 }

@@ -15,12 +15,12 @@ import (
 )
 
 var (
-	// ErrDiverged means that the cluster no longer has a history that it had earlier.
-	ErrDiverged = errors.New("the cluster was restored, rolled back or wiped")
-	// ErrLostEnd is an ErrDiverged where even the last change that was seen belongs to the old history.
-	ErrLostEnd = fmt.Errorf("%w", ErrDiverged)
-	// ErrUnconfirmed means that nothing was left to compare.
-	ErrUnconfirmed = errors.New("the last changes are unknown or compacted")
+	// errDiverged means that the cluster no longer has a history that it had earlier.
+	errDiverged = errors.New("the cluster was restored, rolled back or wiped")
+	// errLostEnd is an errDiverged where even the last change that was seen belongs to the old history.
+	errLostEnd = fmt.Errorf("%w", errDiverged)
+	// errUnconfirmed means that nothing was left to compare.
+	errUnconfirmed = errors.New("the last changes are unknown or compacted")
 )
 
 // A trail ends with the row that reaches one of these limits.
@@ -92,7 +92,7 @@ func (m *Member) trailAt(ctx context.Context, revision int64) (Trail, increment.
 	return trail, digest, err
 }
 
-// Confirm checks with one small read that the cluster still has the history of a trail. Errors: ErrDiverged, ErrUnconfirmed.
+// Confirm checks with one small read that the cluster still has the history of a trail. Errors: errDiverged, errUnconfirmed.
 func (m *Member) Confirm(ctx context.Context, t Trail) error {
 	ctx, cancel := client.WithStallTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -101,7 +101,7 @@ func (m *Member) Confirm(ctx context.Context, t Trail) error {
 		err = m.confirm(ctx, t, 0) // some keys may not have changed since
 	}
 	if errors.Is(err, rpctypes.ErrFutureRev) {
-		err = fmt.Errorf("%w: it is behind revision %d", ErrLostEnd, t.Revision)
+		err = fmt.Errorf("%w: it is behind revision %d", errLostEnd, t.Revision)
 	}
 	if err != nil {
 		return m.explain(ctx, "confirm the history", err)
@@ -140,16 +140,16 @@ func (m *Member) confirm(ctx context.Context, t Trail, at int64) error {
 			same = err == nil && bytes.Equal(row, c.Value)
 		}
 		if !same {
-			kind := ErrDiverged
+			kind := errDiverged
 			if c.Revision == t.Revision {
-				kind = ErrLostEnd
+				kind = errLostEnd
 			}
 			return fmt.Errorf("%w: it has other changes at revision %d", kind, c.Revision)
 		}
 		confirmed = true
 	}
 	if !confirmed {
-		return ErrUnconfirmed
+		return errUnconfirmed
 	}
 	return nil
 }

@@ -239,9 +239,6 @@ func (p *Proxy) serve(at *port, handler http.Handler) {
 	}
 }
 
-// Addr returns the address of the client port.
-func (p *Proxy) Addr() net.Addr { return p.client.Addr() }
-
 // Failed returns a channel that receives one error if the proxy can no longer serve.
 func (p *Proxy) Failed() <-chan error { return p.failed }
 

@@ -11,8 +11,8 @@ import (
 
 const (
 	defaultElection = time.Second
-	// LookupTimeout bounds one DNS lookup. A resolver usually waits 5 s for a name server before it tries the next.
-	LookupTimeout = 10 * time.Second
+	// lookupTimeout bounds one DNS lookup. A resolver usually waits 5 s for a name server before it tries the next.
+	lookupTimeout = 10 * time.Second
 )
 
 // ScaleTimeout converts a timeout that suits the default election timeout to the configured one, which operators raise in proportion to the
@@ -31,7 +31,7 @@ func AfterLookup(parent context.Context, d time.Duration) (context.Context, cont
 	c.timer = time.AfterFunc(d, func() { c.end(context.DeadlineExceeded) })
 	unhook := context.AfterFunc(parent, func() { c.end(parent.Err()) })
 	trace := &httptrace.ClientTrace{
-		DNSStart: func(httptrace.DNSStartInfo) { c.move(max(d, LookupTimeout)) },
+		DNSStart: func(httptrace.DNSStartInfo) { c.move(max(d, lookupTimeout)) },
 		DNSDone:  func(httptrace.DNSDoneInfo) { c.move(d + time.Since(start)) },
 	}
 	return httptrace.WithClientTrace(c, trace), func() {

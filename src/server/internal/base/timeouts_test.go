@@ -24,7 +24,7 @@ func TestAfterLookup(t *testing.T) {
 	for name, tt := range map[string]struct{ parent, lookup, want time.Duration }{
 		"no lookup":      {time.Hour, 0, time.Second},
 		"slow lookup":    {time.Hour, 3 * time.Second, 7 * time.Second},
-		"endless lookup": {time.Hour, time.Minute, LookupTimeout},
+		"endless lookup": {time.Hour, time.Minute, lookupTimeout},
 		"parent expires": {2 * time.Second, 3 * time.Second, 2 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -88,7 +88,7 @@ func NewGate(l net.Listener, o GateOptions) *Gate {
 		return zapcore.NewSamplerWithOptions(core, time.Second, logFirst, logThereafter)
 	}))
 	g := &Gate{Listener: l, o: o, log: log, admitted: make(chan net.Conn), closed: make(chan struct{})}
-	g.room = NewRoom(o.MaxWaiting, log.With(zap.String("endpoint", o.Endpoint), zap.Stringer("address", l.Addr())))
+	g.room = newRoom(o.MaxWaiting, log.With(zap.String("endpoint", o.Endpoint), zap.Stringer("address", l.Addr())))
 	g.done.Go(g.run)
 	return g
 }

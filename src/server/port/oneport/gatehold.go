@@ -19,9 +19,9 @@ const minHoldPoll, maxHoldPoll = 10 * time.Millisecond, 200 * time.Millisecond
 // maxHeldBytes is far more than a client sends before the server's first response, unless it sends a request.
 const maxHeldBytes = 16 << 10
 
-// Hold leaves a connection unanswered while holds returns true for what the client has sent, which begins with first. It returns
-// those bytes. It fails if the connection is closed.
-func Hold(conn net.Conn, first []byte, holds func(sent []byte) bool) (sent []byte, err error) {
+// holdHandshake leaves a connection unanswered while holds returns true for what the client has sent, which begins with first.
+// It returns those bytes. It fails if the connection is closed.
+func holdHandshake(conn net.Conn, first []byte, holds func(sent []byte) bool) (sent []byte, err error) {
 	arrived, more := time.Now(), make([]byte, 256)
 	for sent = first; len(sent) <= maxHeldBytes && holds(sent); {
 		poll := min(minHoldPoll+time.Since(arrived)/8, maxHoldPoll)
@@ -40,7 +40,7 @@ func (g *Gate) holdTLS(conn net.Conn) (net.Conn, error) {
 	hello, protocols := readHello(conn)
 	onlyHTTP2 := slices.Contains(protocols, "h2") && !slices.Contains(protocols, "http/1.1")
 	held := onlyHTTP2 && !slices.Contains(protocols, rpctypes.UserAgent)
-	sent, err := Hold(conn, hello, func([]byte) bool { return held && g.o.Hold() })
+	sent, err := holdHandshake(conn, hello, func([]byte) bool { return held && g.o.Hold() })
 	return &peekedConn{conn, sent}, err
 }
 

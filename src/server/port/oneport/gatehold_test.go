@@ -40,7 +40,7 @@ func TestHeldConnectionDoesNotGrow(t *testing.T) {
 	defer server.Close()
 	defer time.AfterFunc(time.Minute, func() { _ = client.Close() }).Stop()
 	go func() { _, _ = client.Write(make([]byte, 4*maxHeldBytes)) }()
-	sent, err := Hold(server, nil, func([]byte) bool { return true })
+	sent, err := holdHandshake(server, nil, func([]byte) bool { return true })
 	w.Expect(err).NotTo(HaveOccurred())
 	w.Expect(len(sent)).To(And(BeNumerically(">", maxHeldBytes), BeNumerically("<", 2*maxHeldBytes)))
 }

@@ -20,7 +20,7 @@ const (
 // HTTP/2 flow-control windows. The gRPC server announces its windows before a connection is handed off, so they must not be larger
 // than the HTTP server's. Fixed windows also turn off gRPC's bandwidth estimation, which answers most requests with a ping and a window update.
 const (
-	StreamWindowBytes = 2 << 20  // holds the largest request with default limits
+	streamWindowBytes = 2 << 20  // holds the largest request with default limits
 	ConnWindowBytes   = 32 << 20 // of the gRPC server, which reopens it as data arrives: it bounds the bytes per round trip, not memory
 
 	// httpConnWindowBytes leaves flow control to the streams. The HTTP server reopens this window only as handlers read, so with a
@@ -39,7 +39,7 @@ func NewHTTPServer(handler http.Handler, maxStreams uint32) *http.Server {
 		Protocols: &protocols,
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams:          int(min(maxStreams, math.MaxInt32)),
-			MaxReceiveBufferPerStream:     StreamWindowBytes,
+			MaxReceiveBufferPerStream:     streamWindowBytes,
 			MaxReceiveBufferPerConnection: httpConnWindowBytes,
 		},
 		ReadHeaderTimeout: headerTimeout,

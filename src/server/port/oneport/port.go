@@ -58,7 +58,7 @@ func New(l net.Listener, o Options) *Port {
 		GRPC:      newListener(l.Addr()),
 		HTTP:      newListener(l.Addr()),
 		options:   o,
-		undecided: NewRoom(cmp.Or(o.MaxUndecided, defaultMaxUndecided), o.Logger),
+		undecided: newRoom(cmp.Or(o.MaxUndecided, defaultMaxUndecided), o.Logger),
 	}
 	p.done.Go(p.run)
 	return p
@@ -104,7 +104,7 @@ func (p *Port) dispatch(conn net.Conn, leave func()) {
 	if isHTTP2 && p.options.Hold != nil && p.options.Hold() {
 		leave() // all clients of the member may wait, and must not evict each other
 		var err error
-		if peeked.first, err = Hold(conn, first, p.holds); err != nil {
+		if peeked.first, err = holdHandshake(conn, first, p.holds); err != nil {
 			_ = conn.Close()
 			return
 		}

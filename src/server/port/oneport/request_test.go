@@ -51,7 +51,7 @@ func serveBoth(t *testing.T, l net.Listener) *served {
 func servePort(t *testing.T, p *Port) *served {
 	t.Helper()
 	s := &served{Port: p, secured: make(chan bool, 100)}
-	g := grpc.NewServer(grpc.StaticStreamWindowSize(StreamWindowBytes), grpc.StaticConnWindowSize(ConnWindowBytes), grpc.Creds(Credentials()), grpc.UnaryInterceptor(
+	g := grpc.NewServer(grpc.StaticStreamWindowSize(streamWindowBytes), grpc.StaticConnWindowSize(ConnWindowBytes), grpc.Creds(Credentials()), grpc.UnaryInterceptor(
 		func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 			from, _ := peer.FromContext(ctx)
 			_, secured := from.AuthInfo.(credentials.TLSInfo)

@@ -25,8 +25,8 @@ type Room struct {
 	warnedAt time.Time // time of the last warning
 }
 
-// NewRoom makes a room for max connections.
-func NewRoom(max int, log *zap.Logger) *Room { return &Room{max: max, log: log} }
+// newRoom makes a room for max connections.
+func newRoom(max int, log *zap.Logger) *Room { return &Room{max: max, log: log} }
 
 // Enter tracks conn until leave is called. If the room is closed, ok is false and the caller must close conn.
 func (r *Room) Enter(conn net.Conn) (leave func(), ok bool) {

@@ -10,6 +10,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/internal/limits/budget"
+	"quoin.dev/server/internal/limits/memlimit"
 )
 
 func TestWebSocketCountsAsAConnection(t *testing.T) {
@@ -29,7 +30,7 @@ func TestWebSocketCountsAsAConnection(t *testing.T) {
 	w.Expect(err).To(Succeed())
 	_, _, err = socket.Read(t.Context())
 	w.Expect(err).To(Succeed())
-	w.Expect(usedBytes()).To(BeEquivalentTo(budget.ConnectionBytes))
+	w.Expect(usedBytes()).To(BeEquivalentTo(memlimit.ConnectionBytes))
 	w.Expect(socket.CloseNow()).To(Succeed())
 	w.Eventually(usedBytes, "20s").Should(BeZero())
 }

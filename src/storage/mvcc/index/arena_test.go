@@ -103,7 +103,7 @@ func TestCompactionSweepsInBoundedSteps(t *testing.T) {
 		{"one leaf", 40, runMaxKeys, func(i int) bool { return i >= 40-17 }, true},
 	} {
 		for _, limit := range []int{0, 2, 5} {
-			x := New()
+			x := newIndex()
 			x.leafMaxKeys, x.innerMaxKeys = c.leafKeys, 3
 			for i := c.keys - 1; i >= 0; i-- {
 				x.Put(wideKey(i), Rev{Main: 1, Sub: int32(i)}, false)

@@ -21,7 +21,7 @@ func benchIndex(b *testing.B, order string) *benchSet {
 	if s := benchCache[order]; s != nil {
 		return s
 	}
-	s := &benchSet{x: New(), keys: benchOrder(order)}
+	s := &benchSet{x: newIndex(), keys: benchOrder(order)}
 	for i, k := range s.keys {
 		s.x.Put(k, Rev{Main: int64(i + 1)}, false)
 	}
@@ -61,7 +61,7 @@ func BenchmarkInsert(b *testing.B) {
 		var x *Index
 		b.ResetTimer()
 		for range b.N {
-			x = New()
+			x = newIndex()
 			for i, k := range keys {
 				x.Put(k, Rev{Main: int64(i + 1)}, false)
 			}
@@ -95,7 +95,7 @@ func BenchmarkGet(b *testing.B) {
 
 func BenchmarkPutExisting(b *testing.B) {
 	keys := benchOrder("random")
-	x := New()
+	x := newIndex()
 	for i, k := range keys {
 		x.Put(k, Rev{Main: int64(i + 1)}, false)
 	}
@@ -132,7 +132,7 @@ func BenchmarkCountLatest(b *testing.B) {
 
 // BenchmarkCompact has one key in a hundred to look at.
 func BenchmarkCompact(b *testing.B) {
-	s := &benchSet{x: New(), keys: benchOrder("random")}
+	s := &benchSet{x: newIndex(), keys: benchOrder("random")}
 	rev, dropped := int64(0), 0
 	for _, k := range s.keys {
 		rev++

@@ -49,8 +49,8 @@ type Index struct {
 	innerMaxKeys int
 }
 
-// New returns an empty index.
-func New() *Index {
+// newIndex returns an empty index.
+func newIndex() *Index {
 	x := &Index{leafMaxKeys: runMaxKeys, innerMaxKeys: runMaxKeys}
 	x.leaves.what = "leaves"
 	x.inners.what = "inner nodes"
@@ -61,13 +61,9 @@ func New() *Index {
 	return x
 }
 
-// Put records a change of key at mod and returns the key's new Meta. An absent or deleted key starts a new generation at
-// version 1. Put panics if mod is not newer than every revision of the key.
-func (x *Index) Put(key []byte, mod Rev, leased bool) Meta {
-	return x.PutRow(key, mod, leased, func(Meta) int { return 0 })
-}
-
-// PutRow is like Put, and records the size of the row. rowBytes computes it from the key's new create revision and version.
+// PutRow records a change of key at mod and returns the key's new Meta. An absent or deleted key starts a new generation at
+// version 1. rowBytes computes the size of the row from the key's new create revision and version. PutRow panics if mod is not
+// newer than every revision of the key.
 func (x *Index) PutRow(key []byte, mod Rev, leased bool, rowBytes func(Meta) int) Meta {
 	var p path
 	l, pos, found := x.locate(key, &p)

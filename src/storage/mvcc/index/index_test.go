@@ -109,7 +109,7 @@ func TestCompactKeeps(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for max := range 3 {
-				x := New()
+				x := newIndex()
 				for i, change := range c.history {
 					switch mod := (Rev{Main: int64(i + 1)}); change {
 					case 'p':
@@ -152,7 +152,7 @@ func TestRevisionsOnlyGrow(t *testing.T) {
 		"put":       func(x *Index) { x.Put(key, Rev{Main: 5, Sub: 1}, false) },
 		"tombstone": func(x *Index) { x.Tombstone(key, Rev{Main: 4, Sub: 9}) },
 	} {
-		x := New()
+		x := newIndex()
 		x.Put(key, Rev{Main: 5, Sub: 1}, false)
 		mustPanic(t, name, func() { change(x) })
 	}
@@ -169,7 +169,7 @@ func mustPanic(t *testing.T, name string, f func()) {
 }
 
 func TestSeveralReadersAtOnce(t *testing.T) {
-	x := New()
+	x := newIndex()
 	const keys = 3000
 	for i := range int64(2 * keys) {
 		x.Put(fmt.Appendf(nil, "key-%d", i%keys), Rev{Main: i + 1}, false)
@@ -196,7 +196,7 @@ func TestSeveralReadersAtOnce(t *testing.T) {
 }
 
 func TestLongKeys(t *testing.T) {
-	x := New()
+	x := newIndex()
 	long := bytes.Repeat([]byte("x"), 3<<20)
 	for i := range byte(6) {
 		x.Put(append(long, i), Rev{Main: int64(i + 1)}, false)
@@ -242,7 +242,7 @@ func TestCompactStopsAtItsLimit(t *testing.T) {
 // After a compaction at its revision, a tombstone is the only row of its key.
 func TestRestoredTombstoneIsNoKey(t *testing.T) {
 	key, stored := []byte("key"), Meta{Mod: Rev{Main: 5}, Version: 3, Tombstone: true, Leased: true}
-	restored, l := New(), NewLoader(1, 1)
+	restored, l := newIndex(), NewLoader(1, 1)
 	restored.restore(key, stored)
 	b := l.NewBatch()
 	b.Add(key, stored, 1)

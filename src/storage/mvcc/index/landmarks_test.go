@@ -8,7 +8,7 @@ import (
 // TestLongHistories compares searches with a walk of the whole list, between the steps of compactions too.
 func TestLongHistories(t *testing.T) {
 	for _, stride := range []int64{1, 2, 32, 6765, 1 << 20} {
-		x, key, random := New(), []byte("hot"), rand.New(rand.NewPCG(1, uint64(stride)))
+		x, key, random := newIndex(), []byte("hot"), rand.New(rand.NewPCG(1, uint64(stride)))
 		verify := func(from int64) {
 			var p path
 			l, pos, _ := x.locate(key, &p)
@@ -52,7 +52,7 @@ func TestLongHistories(t *testing.T) {
 }
 
 func TestOnlyLongHistoriesGetLandmarks(t *testing.T) {
-	x, rev := New(), Rev{}
+	x, rev := newIndex(), Rev{}
 	put := func(key []byte, landmark bool) {
 		for rev.Main++; isLandmark(rev) != landmark; {
 			rev.Main++

@@ -37,7 +37,7 @@ const (
 // NewLoader returns a Loader that runs on up to workers goroutines. batches estimates how many batches it will get.
 func NewLoader(batches, workers int) *Loader {
 	return &Loader{
-		x: New(), seed: maphash.MakeSeed(), leases: map[addr]int64{}, workers: workers, expectedBatches: batches,
+		x: newIndex(), seed: maphash.MakeSeed(), leases: map[addr]int64{}, workers: workers, expectedBatches: batches,
 	}
 }
 

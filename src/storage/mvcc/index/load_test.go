@@ -27,7 +27,7 @@ func TestLoaderAgainstRestore(t *testing.T) {
 }
 
 func compareLoader(t *testing.T, rng *rand.Rand, rows int64, newKey func() []byte) {
-	want, leases, l := New(), map[string]int64{}, NewLoader(rng.IntN(50), 3)
+	want, leases, l := newIndex(), map[string]int64{}, NewLoader(rng.IntN(50), 3)
 	b := l.NewBatch()
 	var keys [][]byte
 	for rev := int64(1); rev <= rows; rev++ {

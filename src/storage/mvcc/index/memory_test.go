@@ -13,7 +13,7 @@ const maxOverheadBytes = 64
 func TestOverheadPerKey(t *testing.T) {
 	const keys = 150_000
 	for name, order := range map[string][]int{"ascending": nil, "random": rand.New(rand.NewPCG(7, 7)).Perm(keys)} {
-		x, keyBytes := New(), int64(0)
+		x, keyBytes := newIndex(), int64(0)
 		for i := range keys {
 			n := i
 			if order != nil {
@@ -33,7 +33,7 @@ func TestOverheadPerKey(t *testing.T) {
 func TestRemovedKeysGiveMemoryBack(t *testing.T) {
 	const keys = 100_000
 	key := func(i int) []byte { return fmt.Appendf(nil, "/registry/events/default/event-%06d", i) }
-	x := New()
+	x := newIndex()
 	x.leafMaxKeys = 8 // many leaves, so that separators fill and leave chunks, too
 	for i := range keys {
 		x.Put(key(i*7919%keys), Rev{Main: int64(i + 1)}, false)
@@ -66,7 +66,7 @@ func TestRemovedKeysGiveMemoryBack(t *testing.T) {
 }
 
 func TestFullArenaPanicsWithASentence(t *testing.T) {
-	x := New()
+	x := newIndex()
 	x.arena.bytes = make([][]byte, arenaMaxChunks)
 	x.arena.chunks = make([]arenaChunk, arenaMaxChunks)
 	mustPanic(t, "arena", func() { x.Put([]byte("key"), Rev{Main: 1}, false) })

@@ -24,7 +24,7 @@ type pair struct {
 }
 
 func newPair(t *testing.T, seed uint64, leafKeys, innerKeys, keys int) *pair {
-	p := &pair{t: t, rng: rand.New(rand.NewPCG(seed, 0)), x: New(), twin: newTwin()}
+	p := &pair{t: t, rng: rand.New(rand.NewPCG(seed, 0)), x: newIndex(), twin: newTwin()}
 	p.x.leafMaxKeys, p.x.innerMaxKeys = leafKeys, innerKeys
 	for range keys {
 		p.keys = append(p.keys, p.newKey())

@@ -35,7 +35,7 @@ func TestSizesAreRoundedUpSlightly(t *testing.T) {
 // The version shares its word with the size, in a record and in an oldRev.
 func TestVersionsAndSizesDoNotOverlap(t *testing.T) {
 	const first = MaxVersion - 3*oldRevMaxStep
-	x, key := New(), []byte("key")
+	x, key := newIndex(), []byte("key")
 	meta := func(version int64) Meta {
 		n := version - first
 		return Meta{Mod: Rev{Main: 2 + n}, Create: Rev{Main: 1}, Version: version, Leased: n%2 == 0, RowBytes: 1 << (n % 31)}
@@ -52,7 +52,7 @@ func TestVersionsAndSizesDoNotOverlap(t *testing.T) {
 }
 
 func TestUsageSurvivesACompactionWithinAKey(t *testing.T) {
-	x, rev := New(), int64(0)
+	x, rev := newIndex(), int64(0)
 	put := func(key string, times int) {
 		for range times {
 			rev++

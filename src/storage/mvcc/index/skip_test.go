@@ -13,7 +13,7 @@ func TestSkipDeletedFindsWhatAScanFinds(t *testing.T) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	const keys = 600
 	key := func(i int) []byte { return fmt.Appendf(nil, "%04d", i) }
-	x := New()
+	x := newIndex()
 	x.leafMaxKeys, x.innerMaxKeys = 4, 4
 	rev := Rev{Main: 1}
 	for range 100 {

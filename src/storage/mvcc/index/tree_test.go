@@ -12,7 +12,7 @@ func numberKey(i int) []byte { return fmt.Appendf(nil, "%03d", i) }
 
 // ascendingIndex returns an index with small nodes. It has numbered keys, which were all put in each of the first revisions.
 func ascendingIndex(keys, revisions int) *Index {
-	x := New()
+	x := newIndex()
 	x.leafMaxKeys, x.innerMaxKeys = 4, 3
 	for main := range int64(revisions) {
 		for i := range keys {
@@ -57,7 +57,7 @@ func TestRemovalsAtTheRightEdge(t *testing.T) {
 }
 
 func TestGrowingTreeStaysBalanced(t *testing.T) {
-	x := New()
+	x := newIndex()
 	x.leafMaxKeys, x.innerMaxKeys = 2, 3
 	for _, i := range rand.New(rand.NewPCG(1, 1)).Perm(150) {
 		x.Put(numberKey(i), Rev{Main: 1, Sub: int32(i)}, false)
@@ -69,7 +69,7 @@ func TestGrowingTreeStaysBalanced(t *testing.T) {
 
 func TestShrinkingTreeStaysBalanced(t *testing.T) {
 	const keys = 300
-	x, rng := New(), rand.New(rand.NewPCG(1, 1))
+	x, rng := newIndex(), rand.New(rand.NewPCG(1, 1))
 	x.leafMaxKeys, x.innerMaxKeys = 5, 7
 	for _, i := range rng.Perm(keys) {
 		x.Put(numberKey(i), Rev{Main: 1, Sub: int32(i)}, false)

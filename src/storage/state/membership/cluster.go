@@ -81,7 +81,7 @@ func (c *Cluster) list() []Member {
 			all[id] = m
 		}
 	}
-	return Sort(slices.Collect(maps.Values(all)))
+	return sortByID(slices.Collect(maps.Values(all)))
 }
 
 // Member looks a member up.

@@ -25,5 +25,5 @@ func ParseInitialCluster(initialCluster, token string) ([]Member, error) {
 		urls := founders[name]
 		members = append(members, Member{ID: FoundingID(urls, token), Name: name, PeerURLs: urls})
 	}
-	return Sort(members), nil
+	return sortByID(members), nil
 }

@@ -57,8 +57,8 @@ func ClusterID(founders []uint64) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// Sort puts members in the order of their ids and returns them.
-func Sort(list []Member) []Member {
+// sortByID puts members in the order of their ids and returns them.
+func sortByID(list []Member) []Member {
 	slices.SortFunc(list, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
 	return list
 }

@@ -58,7 +58,7 @@ func DecodeImage(image []byte) (ImageContents, error) {
 		}
 		out.Members = append(out.Members, m)
 	}
-	Sort(out.Members)
+	sortByID(out.Members)
 	removed := map[uint64]bool{}
 	for hex := range top.child("removed_members").children() {
 		id, err := ParseID(hex)

@@ -165,7 +165,7 @@ func TestWarnsIfTheTargetWillNotStart(t *testing.T) {
 		schema.PutClusterVersion(b, c.cluster)
 		b.Commit(backend.Applied{})
 		must(t, b.Close())
-		target, err := Parse(c.target)
+		target, err := parseVersion(c.target)
 		must(t, err)
 		core, logs := observer.New(zap.WarnLevel)
 		must(t, Run(Options{DataDir: dir, Target: target, File: storefile.Options{Logger: zap.New(core)}}))

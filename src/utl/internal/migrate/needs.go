@@ -94,5 +94,5 @@ func versionOption(options protoreflect.ProtoMessage, which protoreflect.Extensi
 		return Version{}, nil
 	}
 	text, _ := proto.GetExtension(options, which).(string)
-	return Parse(text)
+	return parseVersion(text)
 }

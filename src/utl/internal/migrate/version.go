@@ -23,8 +23,8 @@ func (e *FormatError) Error() string {
 	return fmt.Sprintf("wrong target version format, expected \"X.Y\", got %q", e.Text)
 }
 
-// Parse reads "X.Y".
-func Parse(text string) (Version, error) {
+// parseVersion reads "X.Y".
+func parseVersion(text string) (Version, error) {
 	parts := strings.Split(text, ".")
 	if len(parts) != 2 {
 		return Version{}, &FormatError{text}
@@ -46,12 +46,12 @@ func parseFull(text string) (Version, error) {
 	if strings.Count(text, ".") != 2 {
 		return Version{}, fmt.Errorf("storage version %q is not of the form X.Y.Z", text)
 	}
-	return Parse(text[:last])
+	return parseVersion(text[:last])
 }
 
 // ParseTarget reads --target-version.
 func ParseTarget(text string) (Version, error) {
-	v, err := Parse(text)
+	v, err := parseVersion(text)
 	if err == nil && v.less(oldest) {
 		return v, fmt.Errorf("target version %q not supported. Minimal %q", text, oldest)
 	}

@@ -18,14 +18,14 @@ import (
 	"quoin.dev/pkg/plain"
 )
 
-// Formats lists the values that --write-out takes, sorted: those of etcdutl, and yaml.
-var Formats = []string{"fields", "json", "protobuf", "simple", "table", "yaml"}
+// formats lists the values that --write-out takes, sorted: those of etcdutl, and yaml.
+var formats = []string{"fields", "json", "protobuf", "simple", "table", "yaml"}
 
-// ErrUnknownFormat is returned by New for a format that is not in Formats.
-var ErrUnknownFormat = errors.New("unsupported output format")
+// errUnknownFormat is returned by New for a format that is not in formats.
+var errUnknownFormat = errors.New("unsupported output format")
 
-// ErrProtobuf is returned by New for the protobuf format, which no record supports.
-var ErrProtobuf = errors.New("protobuf not supported as output format")
+// errProtobuf is returned by New for the protobuf format, which no record supports.
+var errProtobuf = errors.New("protobuf not supported as output format")
 
 // Field is one value of a record, with its labels and an optional human-readable form.
 type Field struct {
@@ -52,13 +52,13 @@ type Printer struct {
 	out    io.Writer
 }
 
-// New returns the printer for a format, ErrUnknownFormat or ErrProtobuf.
+// New returns the printer for a format, errUnknownFormat or errProtobuf.
 func New(format string, w io.Writer) (*Printer, error) {
 	switch {
-	case !slices.Contains(Formats, format):
-		return nil, ErrUnknownFormat
+	case !slices.Contains(formats, format):
+		return nil, errUnknownFormat
 	case format == "protobuf":
-		return nil, ErrProtobuf
+		return nil, errProtobuf
 	}
 	return &Printer{format, w}, nil
 }

@@ -29,8 +29,8 @@ const (
 
 // Errors that a caller may want to tell apart.
 var (
-	// ErrNoAnswer means that no other member returned its member list.
-	ErrNoAnswer = errors.New("could not retrieve cluster information from the given URLs")
+	// errNoAnswer means that no other member returned its member list.
+	errNoAnswer = errors.New("could not retrieve cluster information from the given URLs")
 	// ErrIncompatible means that this member does not support the cluster version, or that no member reported one.
 	ErrIncompatible = errors.New("incompatible with current running cluster")
 )
@@ -245,7 +245,7 @@ func (o Options) findCluster(ctx context.Context, founders clusterurl.Founders) 
 		if errors.Is(err, errFounding) {
 			err = lost
 		}
-		if errors.Is(err, ErrNoAnswer) {
+		if errors.Is(err, errNoAnswer) {
 			return remoteCluster{}, own, fmt.Errorf("cannot fetch cluster info from peer urls: %w", err)
 		}
 		if err != nil && rejoin != nil && time.Now().After(end) {

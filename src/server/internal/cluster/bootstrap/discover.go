@@ -17,8 +17,8 @@ import (
 // maxReportBytes is the default limit of a response from the discovery cluster. It is enough for thousands of members.
 const maxReportBytes = 4 << 20
 
-// ErrDiscoverExisting rejects flags that ask both to found a cluster and to join one.
-var ErrDiscoverExisting = errors.New("discovery URL should not be set when joining existing initial cluster: " +
+// errDiscoverExisting rejects flags that ask both to found a cluster and to join one.
+var errDiscoverExisting = errors.New("discovery URL should not be set when joining existing initial cluster: " +
 	"list the members in --initial-cluster, and remove --discovery-endpoints")
 
 // discover replaces --initial-cluster with the result of DNS or v3 discovery, if one is configured.
@@ -33,7 +33,7 @@ func (f Finder) discover(ctx context.Context, o *Options) (err error) {
 		}
 	case len(d.Endpoints) > 0:
 		if f.Config.Cluster.InitialClusterState == config.ClusterStateExisting {
-			return ErrDiscoverExisting
+			return errDiscoverExisting
 		}
 		f.Logger.Info("Bootstrapping cluster using v3 discovery.", zap.Strings("discovery-endpoints", d.Endpoints))
 		o.Token = d.Token

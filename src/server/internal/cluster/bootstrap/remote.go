@@ -34,7 +34,7 @@ func (o Options) fetchMembers(ctx context.Context, peerURLs []string, accept fun
 			answers <- answer{r, u, err}
 		}()
 	}
-	err := ErrNoAnswer
+	err := errNoAnswer
 	for range peerURLs {
 		a := <-answers
 		if a.err != nil {

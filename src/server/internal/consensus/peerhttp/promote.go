@@ -27,8 +27,8 @@ const (
 	forwardsHeader = "X-Quoin-Forwards-Credentials"
 )
 
-// ErrPromoteAtLeader means that an etcd leader has refused a promotion without a token.
-var ErrPromoteAtLeader = errors.New("etcdserver: the leader refused a forwarded promotion, because etcd does not accept a client " +
+// errPromoteAtLeader means that an etcd leader has refused a promotion without a token.
+var errPromoteAtLeader = errors.New("etcdserver: the leader refused a forwarded promotion, because etcd does not accept a client " +
 	"certificate through another member; send the request to the leader, or log in with a password")
 
 // Caller is the client for which a promotion is forwarded. At most one field is set.
@@ -56,7 +56,7 @@ func (c Client) Promote(ctx context.Context, peerURL string, id uint64, caller C
 	}
 	// etcd gives no reason for any of its refusals, but this one is certain.
 	if response.StatusCode == http.StatusInternalServerError && caller.User != "" && response.Header.Get(forwardsHeader) == "" {
-		return nil, ErrPromoteAtLeader
+		return nil, errPromoteAtLeader
 	}
 	if response.StatusCode != http.StatusOK {
 		return nil, promotionError(response.StatusCode, string(body))
@@ -99,7 +99,7 @@ var refusals = []struct {
 
 // Refusals lists the errors of a promotion that a retry would not change.
 func Refusals() []error {
-	list := []error{ErrPromoteAtLeader}
+	list := []error{errPromoteAtLeader}
 	for _, r := range refusals {
 		list = append(list, r.err)
 	}

@@ -78,8 +78,6 @@ const (
 
 // Estimates of what is not measured.
 const (
-	// ConnectionBytes covers the buffers and goroutines of a connection.
-	ConnectionBytes = memlimit.ConnectionBytes
 	// lastingCallBytes covers a unary call that counts among the connections, including its stack.
 	lastingCallBytes = 20 << 10
 	// processBytes covers an empty member.
@@ -188,8 +186,8 @@ func (b *Budget) smallResponseBytes() int64 { return min(max(b.o.LimitBytes>>12,
 func (b *Budget) AddConnections(n int) {
 	b.mu.Lock()
 	defer b.unlock()
-	b.used[Connections] += int64(n) * ConnectionBytes
-	b.total += int64(n) * ConnectionBytes
+	b.used[Connections] += int64(n) * memlimit.ConnectionBytes
+	b.total += int64(n) * memlimit.ConnectionBytes
 	b.o.Gauge.AddEstablished(int64(n))
 }
 

@@ -14,6 +14,8 @@ import (
 	. "github.com/onsi/gomega"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"quoin.dev/server/internal/limits/memlimit"
 )
 
 const mib = 1 << 20
@@ -192,7 +194,7 @@ func TestLargestRequestPassesOnTheSmallestMember(t *testing.T) {
 
 func TestWaiterIsRefusedIfNothingWillMakeRoom(t *testing.T) {
 	b := New(Options{LimitBytes: 1024 * mib})
-	b.AddConnections(375 * mib / ConnectionBytes)
+	b.AddConnections(375 * mib / memlimit.ConnectionBytes)
 	NewWithT(t).Expect(begin(t, b.NewClient(nil), Unary).Reserve(t.Context(), 400*mib)).To(MatchError(ErrBusy))
 }
 

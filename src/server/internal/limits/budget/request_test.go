@@ -10,6 +10,8 @@ import (
 	"time"
 
 	. "github.com/onsi/gomega"
+
+	"quoin.dev/server/internal/limits/memlimit"
 )
 
 func newProxy(b *Budget) *Client {
@@ -46,7 +48,7 @@ func TestWaitingRequestsAreReadUntilTheBufferIsFull(t *testing.T) {
 
 func TestBufferLeavesTheMemoryThatDrainsIt(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *WithT, b *Budget) {
-		b.AddConnections(int((b.waitAt - b.max[LargeRequests] - 20*mib) / ConnectionBytes))
+		b.AddConnections(int((b.waitAt - b.max[LargeRequests] - 20*mib) / memlimit.ConnectionBytes))
 		c, arrived := newProxy(b), make(chan error)
 		for range 200 {
 			call := begin(t, c, Unary)

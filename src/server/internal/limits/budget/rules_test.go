@@ -77,7 +77,7 @@ func TestCallsAreAdmittedUntilTheMemoryIsFull(t *testing.T) {
 func TestIdleConnectionsStarveNoUse(t *testing.T) {
 	b, w := New(Options{LimitBytes: 128 * mib, MaxRequestBytes: 10 * mib, Resident: func() int64 { return 100 * mib }}), NewWithT(t)
 	b.sweep(time.Now())
-	b.AddConnections(int(b.refuseAt/ConnectionBytes) + 1)
+	b.AddConnections(int(b.refuseAt/memlimit.ConnectionBytes) + 1)
 	c := b.NewClient(nil)
 	for _, bytes := range []int64{50 << 10, mib, 10 * mib} {
 		watch, call := begin(t, c, Watch), begin(t, c, Unary)

@@ -14,11 +14,11 @@ import (
 	"quoin.dev/server/internal/base/health"
 )
 
-// ErrPeerScheme means that peers connect with TLS and the member listens without, or the reverse.
-var ErrPeerScheme = errors.New("etcdserver: the peer URLs of this member in the member list have a scheme that it does not listen on; " +
+// errPeerScheme means that peers connect with TLS and the member listens without, or the reverse.
+var errPeerScheme = errors.New("etcdserver: the peer URLs of this member in the member list have a scheme that it does not listen on; " +
 	"restore its settings, or update the member list")
 
-// GuardScheme keeps the member not ready while no peer can connect to it because of ErrPeerScheme. It would seem to work,
+// GuardScheme keeps the member not ready while no peer can connect to it because of errPeerScheme. It would seem to work,
 // because it can dial its peers, and so a rolling update would do the same to all of them.
 func (c *AddressChecker) GuardScheme(ctx context.Context, state *health.State) {
 	poll := time.NewTicker(checkInterval)
@@ -27,8 +27,8 @@ func (c *AddressChecker) GuardScheme(ctx context.Context, state *health.State) {
 		own, _ := c.Cluster().Member(c.ID)
 		if !wrongScheme(own.PeerURLs, c.Config.ListenPeerURLs) {
 			state.Set(health.PeerScheme, nil)
-		} else if state.Set(health.PeerScheme, ErrPeerScheme) {
-			c.Logger.Warn("readiness check failed", zap.Error(ErrPeerScheme), zap.Strings("peer-urls-in-the-cluster", own.PeerURLs),
+		} else if state.Set(health.PeerScheme, errPeerScheme) {
+			c.Logger.Warn("readiness check failed", zap.Error(errPeerScheme), zap.Strings("peer-urls-in-the-cluster", own.PeerURLs),
 				zap.Strings("listen-peer-urls", config.Strings(c.Config.ListenPeerURLs)))
 		}
 		select {

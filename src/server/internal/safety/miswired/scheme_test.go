@@ -40,7 +40,7 @@ func TestWrongSchemeLastsUntilTheMemberListIsUpdated(t *testing.T) {
 		go c.GuardScheme(t.Context(), state)
 		time.Sleep(5 * checkInterval)
 		w.Expect(lines.Len()).To(Equal(1), "it warns once")
-		w.Expect(state.Reason(health.PeerScheme)).To(MatchError(ErrPeerScheme))
+		w.Expect(state.Reason(health.PeerScheme)).To(MatchError(errPeerScheme))
 		c.Cluster().Seed([]membership.Member{{ID: 1, PeerURLs: []string{"https://a:2380"}}})
 		time.Sleep(2 * checkInterval)
 		w.Expect(state.Reason(health.PeerScheme)).To(Succeed())

@@ -14,8 +14,8 @@ import (
 // ErrOutvoted is errs.ErrDiffers, if a majority of all voters agrees on other data, in its keys and its apply.Digest alike.
 var ErrOutvoted = fmt.Errorf("%w", errs.ErrDiffers)
 
-// ReviewInterval is how often a member that is not sound checks whether it can be confirmed or repaired now.
-const ReviewInterval = time.Minute
+// reviewInterval is how often a member that is not sound checks whether it can be confirmed or repaired now.
+const reviewInterval = time.Minute
 
 // Run compares the data with the peers' once ready is closed, and again whenever it is in doubt. It returns when ctx is done, or when
 // the member has to stop.
@@ -32,7 +32,7 @@ func (k *Keeper) Run(ctx context.Context, ready <-chan struct{}) {
 	}
 	close(k.decided)
 	k.Health.SetCompared()
-	ticker := time.NewTicker(ReviewInterval)
+	ticker := time.NewTicker(reviewInterval)
 	defer ticker.Stop()
 	for done := k.first != nil || policy.PrefersAlarm(); !done; {
 		select {

@@ -115,7 +115,7 @@ func TestSnapshotOvertakesAVerdict(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, f, comparisons := NewWithT(t), newFixture(lineage.Standing{}), 0
 		f.Compare = func(context.Context) error { comparisons++; f.Send(Installed); return errs.ErrDiffers }
-		ctx, cancel := context.WithTimeout(t.Context(), 10*ReviewInterval)
+		ctx, cancel := context.WithTimeout(t.Context(), 10*reviewInterval)
 		defer cancel()
 		f.Run(ctx, closed())
 		w.Expect(f.First(ctx)).To(Succeed())
