@@ -104,12 +104,49 @@ func TestLeaderStays(t *testing.T) {
 		runSimulated(t, name, func(t *testing.T) {
 			c, leader := settledTrio(t, test.adapt)
 			c.writeSteadily(t, (leader+1)%3)
+			term := c.members[leader].Node.Term()
 			test.fault(c, leader)
 			time.Sleep(time.Minute)
-			NewWithT(t).Expect(c.handovers(raftnode.Late) + c.handovers(raftnode.BrokenLink)).To(BeZero())
+			NewWithT(t).Expect(c.members[leader].Node.Term()).To(Equal(term))
 			c.heal()
 		})
 	}
+}
+
+// The members' rounds and reports have different phases, so the others notice the loss at different times.
+func TestLeaderStaysWheneverAFollowerVanishes(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := newTrio(t, nil)
+		for i := range c.members {
+			c.launch(t, i)
+			time.Sleep(330 * time.Millisecond)
+		}
+		time.Sleep(settled)
+		leader := c.awaitLeader(t)
+		term := c.members[leader].Node.Term()
+		for attempt := range 20 {
+			c.eachLink((leader+1+attempt%2)%3, c.network.Cut)
+			time.Sleep(settled)
+			c.heal()
+			time.Sleep(settled + 70*time.Millisecond)
+		}
+		NewWithT(t).Expect(c.members[leader].Node.Term()).To(Equal(term))
+	})
+}
+
+func TestLeaderThatIsLateBecauseItSendsMuchStays(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c, leader := settledTrio(t, nil)
+		m := c.members[leader]
+		term := m.Node.Term()
+		c.writeSteadily(t, (leader+1)%3)
+		repeat(t, func(int) {
+			m.Meter.Peers.Sent(c.members[(leader+1)%3].ID, 1<<20)
+			time.Sleep(100 * time.Millisecond)
+		})
+		c.loseTenth(func(i int) bool { return i == leader })
+		NewWithT(t).Consistently(m.Node.Term, soon, time.Second).Should(Equal(term))
+	})
 }
 
 func TestSaturatedLeaderStaysUntilItIsLateWithoutThatExcuse(t *testing.T) {
@@ -134,7 +171,7 @@ func TestSaturatedLeaderStaysUntilItIsLateWithoutThatExcuse(t *testing.T) {
 func TestFaultThatFollowsTheLeaderCausesThreeMovesInAPeriod(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w := NewWithT(t)
-		c, _ := settledTrio(t, func(cfg *config.Config) { cfg.Raft.HeartbeatInterval = 200 * time.Millisecond })
+		c, _ := settledTrio(t, nil)
 		c.loseTenth(func(i int) bool { return c.members[i].leads() })
 		repeat(t, func(n int) {
 			c.members[n%3].tryPut(t, "key", 5*time.Second)

@@ -130,14 +130,16 @@ func (m *Member) runCompactor() {
 // monitorLinks implements the feature gate LeaderHandover.
 func (m *Member) monitorLinks() {
 	m.Handover.Run(leadership.MonitorDeps{
-		Logger: m.logger, Stopper: m.stopper, Topology: m.Topology, Node: m.Node, ProbeEvery: m.transport.ProbeEvery,
+		Controller: m.Leadership, Node: m.Node, ProbeEvery: m.transport.ProbeEvery,
 		Slowest: func() time.Duration { return max(m.Meter.Node.SlowestCommit.Take(), m.reads.Slowest.Take()) },
-		Load:    m.load,
-		Busy:    m.busy,
-		Fit: func() bool {
-			return m.Health.Check(health.Ready|health.Vote|health.Lead) == nil && m.Node.SlowWrite(time.Now()) == 0
-		},
+		Load:    m.load, SentBytes: m.Meter.Peers.SentBytes, Busy: m.busy, Fit: m.fit,
 	})
+}
+
+// fit reports whether the member could take over as the leader without slowing the cluster.
+func (m *Member) fit() bool {
+	keepsUp := m.Node.SlowWrite(time.Now()) == 0 && !m.Monitor.Backlogged()
+	return keepsUp && m.Health.Check(health.Ready|health.Vote|health.Lead) == nil
 }
 
 // busy reports whether the member has a job that may take all of its CPU or network.

@@ -11,7 +11,7 @@ const distanceRounds = 600
 // probes holds the results of one peer's probes.
 type probes struct {
 	shortest [2]time.Duration // in the current and the previous distanceRounds; 0 if none has succeeded
-	lateMS   []int            // like Link.LateMS, but for rememberedRounds
+	lateMS   []int            // like Link.LateMS, but for rememberedRounds and without trailing zeros
 	rounds   int
 }
 
@@ -23,8 +23,8 @@ func (p *probes) roundTrip() time.Duration {
 }
 
 // add records a probe, and reports whether it was late. It is if it has waited for margin, or for half a long round trip, beyond the
-// shortest round trip. So distance is never lateness. One probe counts for at most limit.
-func (p *probes) add(roundTrip, waited, margin, limit time.Duration) bool {
+// shortest round trip. So distance is never lateness.
+func (p *probes) add(roundTrip, waited time.Duration) bool {
 	roundTrip = max(roundTrip, time.Microsecond)
 	if p.shortest[0] == 0 || roundTrip < p.shortest[0] {
 		p.shortest[0] = roundTrip
@@ -36,7 +36,7 @@ func (p *probes) add(roundTrip, waited, margin, limit time.Duration) bool {
 	if len(p.lateMS) == 0 {
 		p.lateMS = []int{0}
 	}
-	p.lateMS[0] += int(min(late, limit).Milliseconds())
+	p.lateMS[0] += int(min(late, round/minLateProbes).Milliseconds())
 	return true
 }
 
@@ -49,11 +49,13 @@ func (p *probes) endRound() {
 
 // link returns the part of a Link that probes measure.
 func (p *probes) link() Link {
-	l := Link{
-		RoundTripMS: int((p.roundTrip() + time.Millisecond - 1) / time.Millisecond),
-		LateMS:      slices.Clone(latest(p.lateMS, recentRounds)),
+	l := Link{RoundTripMS: int((p.roundTrip() + time.Millisecond - 1) / time.Millisecond)}
+	recent := latest(p.lateMS, recentRounds)
+	if len(recent) > 0 {
+		l.LateMS = make([]int, recentRounds)
+		copy(l.LateMS, recent)
 	}
-	for _, ms := range p.lateMS[len(l.LateMS):] {
+	for _, ms := range p.lateMS[len(recent):] {
 		l.EarlierMS += ms
 	}
 	return l

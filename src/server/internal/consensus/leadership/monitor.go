@@ -1,30 +1,38 @@
 package leadership
 
 import (
+	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
 	"go.uber.org/zap"
 
 	"quoin.dev/server/config"
-	"quoin.dev/server/internal/base"
 	"quoin.dev/server/internal/consensus/raftnode"
 	"quoin.dev/storage/state/membership"
 )
 
+// A member probes quickly for probingRounds after it has had a reason. Slow disks cause slow requests too, so those are the weaker reason.
 const (
-	// probingRounds is how long a member probes quickly after it has had a reason.
 	probingRounds = 5
-	// A link that was late for one part in suspectParts of a round is such a reason. That is one lost packet, but not a little jitter.
-	suspectParts = 6
+	// suspectMS is how late a link must have been within probingRounds. That is one lost packet, but not a little jitter.
+	suspectMS = 160
+
+	pauseAfterSlowRequest = 100 * time.Millisecond
+	pauseAfterLateProbe   = 50 * time.Millisecond
+	// A reason that has lasted for lastingRounds, such as a lossy network, is not worth that much CPU.
+	lastingRounds      = 2 * recentRounds
+	pauseIfReasonLasts = 250 * time.Millisecond
 )
+
+// busySendBytes is the raft traffic in a round from which a member's own queues may explain that it is late.
+const busySendBytes = 5 << 20
 
 // MonitorDeps are the dependencies of a Monitor. Only Run calls them.
 type MonitorDeps struct {
-	Logger   *zap.Logger
-	Stopper  *base.Stopper
-	Topology Topology
-	Node     interface {
+	*Controller
+	Node interface {
 		Leader() uint64
 		Term() uint64
 		Yield(term uint64, reason raftnode.Reason, candidates []uint64) uint64
@@ -36,6 +44,8 @@ type MonitorDeps struct {
 	Slowest func() time.Duration
 	// Load returns that of the process since the last call.
 	Load func() Load
+	// SentBytes returns the total that this member has sent to its peers.
+	SentBytes func() uint64
 	// Busy reports whether this member has a job that could explain that it responds late.
 	Busy func() bool
 	// Fit reports whether this member could take over as the leader.
@@ -44,17 +54,19 @@ type MonitorDeps struct {
 
 // Monitor measures the links to the other voters, and makes a leader hand over when the reports of all show a better one.
 type Monitor struct {
-	id            uint64
-	enabled       bool
-	round, margin time.Duration
-	heartbeat     time.Duration
-	news          chan struct{} // capacity 1: a token means that some member has found a probe late
+	id      uint64
+	enabled bool
+	news    chan struct{} // capacity 1: a token means that some member has found a probe late
 
 	// Only Run uses these.
 	term           uint64
-	led            int // rounds of this term since the last attempt to hand over
-	calm, milliCPU int // as in Report
+	led            int  // rounds of this term since the last attempt to hand over
+	attempts       int  // in this term
+	exposed        bool // an entry was appended in this round, before an attempt
+	calm, milliCPU int  // as in Report
+	sentBytes      uint64
 	slowRounds     int // for how many more rounds a slow request is a reason to probe
+	quickRounds    int // for how many rounds this member has probed quickly
 
 	mu       sync.Mutex // guards the rest; no other lock is taken under it
 	probes   map[uint64]*probes
@@ -73,15 +85,12 @@ type received struct {
 // NewMonitor returns a Monitor that accepts probes and reports. The caller must start Run.
 func NewMonitor(id uint64, cfg *config.Config) *Monitor {
 	return &Monitor{
-		id:        id,
-		enabled:   cfg.Features.Enabled(config.FeatureLeaderHandover),
-		round:     max(cfg.Raft.ElectionTimeout, time.Second), // reports come once a second
-		margin:    cfg.Raft.HeartbeatInterval / 4,
-		heartbeat: cfg.Raft.HeartbeatInterval,
-		news:      make(chan struct{}, 1),
-		probes:    map[uint64]*probes{},
-		received:  map[uint64]received{},
-		moves:     moves{},
+		id:       id,
+		enabled:  cfg.Features.Enabled(config.FeatureLeaderHandover),
+		news:     make(chan struct{}, 1),
+		probes:   map[uint64]*probes{},
+		received: map[uint64]received{},
+		moves:    moves{},
 	}
 }
 
@@ -89,7 +98,7 @@ func NewMonitor(id uint64, cfg *config.Config) *Monitor {
 func (m *Monitor) Probed(id uint64, roundTrip, waited time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if p := m.probes[id]; p != nil && p.add(roundTrip, waited, m.margin, m.round/minLateProbes) {
+	if p := m.probes[id]; p != nil && p.add(roundTrip, waited) {
 		m.announce()
 	}
 }
@@ -117,7 +126,7 @@ func (m *Monitor) Receive(from uint64, r Report) {
 		return
 	}
 	m.received[from] = received{r, now}
-	if r.suspects(m.round) {
+	if r.suspects() {
 		m.announce()
 	}
 	for term, minutes := range r.Moves {
@@ -137,32 +146,45 @@ func (m *Monitor) Run(d MonitorDeps) {
 	if !m.enabled {
 		return
 	}
-	rounds := time.NewTicker(m.round)
+	rounds := time.NewTicker(round)
 	defer rounds.Stop()
+	var retry <-chan time.Time
 	for {
 		select {
 		case <-rounds.C:
 			m.endRound(d)
 		case <-m.news:
+		case <-retry:
 		case <-d.Stopper.Done():
 			return
 		}
 		leader, term := d.Node.Leader(), d.Node.Term()
 		if term != m.term {
-			m.led, m.term = 0, term
+			m.term, m.led, m.attempts = term, 0, 0
 		}
 		v := m.update(d)
-		d.ProbeEvery(m.probePause(v, leader))
-		if leader == m.id && len(v.reports[m.id].Moves) < maxMoves {
-			m.handOver(d, v.judge(m.id, m.led))
+		pause := m.probePause(v, leader)
+		if pause == 0 {
+			m.quickRounds = 0
+		}
+		d.ProbeEvery(pause)
+		retry = nil
+		if leader == m.id && !m.handOverIfDue(d, v) {
+			// A fixed pause could stay in phase with raft's timer, after which all followers briefly count as inactive.
+			retry = time.After(pauseAfterLateProbe + rand.N(pauseAfterLateProbe))
 		}
 	}
 }
 
 func (m *Monitor) endRound(d MonitorDeps) {
 	m.led++
+	m.quickRounds++
+	m.exposed = false
 	m.slowRounds = max(m.slowRounds-1, 0)
 	leader, slowest, load, busy := d.Node.Leader(), d.Slowest(), d.Load(), d.Busy()
+	sentBefore := m.sentBytes
+	m.sentBytes = d.SentBytes()
+	busy = busy || m.sentBytes >= sentBefore+busySendBytes
 	m.milliCPU = 0
 	if load.MilliCPU > idleMilliCPU {
 		m.milliCPU = load.MilliCPU
@@ -172,7 +194,7 @@ func (m *Monitor) endRound(d MonitorDeps) {
 	defer m.mu.Unlock()
 	busiestPeer := 0
 	for _, r := range m.received {
-		if time.Since(r.at) < heardRounds*m.round {
+		if time.Since(r.at) < silentRounds*round {
 			busiestPeer = max(busiestPeer, r.MilliCPU)
 		}
 	}
@@ -182,7 +204,7 @@ func (m *Monitor) endRound(d MonitorDeps) {
 	}
 	for id, p := range m.probes {
 		p.endRound()
-		if id == leader && slowest >= m.margin+2*p.roundTrip() {
+		if id == leader && slowest >= margin+2*p.roundTrip() {
 			m.slowRounds = probingRounds
 		}
 	}
@@ -192,14 +214,11 @@ func (m *Monitor) endRound(d MonitorDeps) {
 func (m *Monitor) update(d MonitorDeps) view {
 	now, handedOver := time.Now(), d.Node.LastHandover()
 	own := Report{Fit: d.Fit(), Calm: m.calm, MilliCPU: m.milliCPU, Links: map[uint64]Link{}}
-	v := view{
-		voters: d.Topology.Voters(), reports: map[uint64]Report{},
-		roundMS: int(m.round.Milliseconds()), marginMS: int(m.margin.Milliseconds()),
-	}
+	v := view{voters: d.Topology.Voters(), reports: map[uint64]Report{}}
 	connected := map[uint64]bool{}
 	for _, id := range v.voters {
 		if id != m.id {
-			connected[id] = d.Topology.ConnectedSince(id, now.Add(-steadyRounds*m.round))
+			connected[id] = d.Topology.ConnectedSince(id, now.Add(-steadyRounds*round))
 		}
 	}
 
@@ -208,9 +227,9 @@ func (m *Monitor) update(d MonitorDeps) view {
 	m.trackOnly(connected)
 	for id, p := range m.probes {
 		link, age := p.link(), now.Sub(m.received[id].at)
-		link.Connected, link.Heard = connected[id], age < heardRounds*m.round
+		link.Connected, link.Heard, link.Silent = connected[id], age < freshRounds*round, age >= silentRounds*round
 		own.Links[id] = link
-		if age < freshRounds*m.round {
+		if link.Heard {
 			v.reports[id] = m.received[id].Report
 		}
 	}
@@ -243,26 +262,25 @@ func (m *Monitor) trackOnly(voters map[uint64]bool) {
 	}
 }
 
-// probePause returns 0 unless there is a reason to probe quickly. Slow disks cause slow requests too, so those are the weaker reason.
+// probePause returns 0 unless there is a reason to probe quickly.
 func (m *Monitor) probePause(v view, leader uint64) time.Duration {
-	if len(v.voters) < 3 || v.reports[leader].Calm == 0 {
-		return 0 // no handover is possible
+	suspected := slices.ContainsFunc(v.voters, func(id uint64) bool { return v.reports[id].suspects() })
+	mayHandOver := len(v.voters) >= 3 && v.reports[leader].Calm > 0
+	switch {
+	case !mayHandOver, !suspected && m.slowRounds == 0:
+		return 0
+	case m.quickRounds > lastingRounds:
+		return pauseIfReasonLasts
+	case suspected:
+		return pauseAfterLateProbe
 	}
-	for _, r := range v.reports {
-		if r.suspects(m.round) {
-			return m.heartbeat / 2
-		}
-	}
-	if m.slowRounds > 0 {
-		return m.heartbeat
-	}
-	return 0
+	return pauseAfterSlowRequest
 }
 
 // suspects reports whether the sender has lately found a link late enough for all members to look closer.
-func (r Report) suspects(round time.Duration) bool {
+func (r Report) suspects() bool {
 	for _, link := range r.Links {
-		if link.lateMS(probingRounds) >= int(round.Milliseconds())/suspectParts {
+		if link.lateMS(probingRounds) >= suspectMS {
 			return true
 		}
 	}
@@ -274,15 +292,25 @@ var explanations = map[raftnode.Reason]string{
 	raftnode.BrokenLink: "this member cannot reach a voter that its successor can; `quoinctl status` names the link",
 }
 
-func (m *Monitor) handOver(d MonitorDeps, v verdict) {
-	if v.reason == 0 {
-		return
+// handOverIfDue returns false if a handover is due, but no successor has caught up.
+func (m *Monitor) handOverIfDue(d MonitorDeps, v view) bool {
+	// An attempt holds proposals for a moment, so each failed one doubles the wait.
+	wait := steadyRounds << min(m.attempts, 8)
+	due := v.judge(m.id, m.led)
+	if due.reason == 0 || m.led < wait || len(v.reports[m.id].Moves) >= maxMoves {
+		return true
 	}
-	target := d.Node.Yield(m.term, v.reason, v.successors)
+	if !m.exposed {
+		m.exposed = true
+		d.exposeStalls(d.Stopper.Context(), d.Config.Raft.HeartbeatInterval)
+	}
+	target := d.Node.Yield(m.term, due.reason, due.successors)
 	if target == 0 {
-		return
+		return false
 	}
 	m.led = 0 // another attempt needs new evidence
-	d.Logger.Warn("transferring leadership to a member that can serve the cluster better", zap.Stringer("reason", v.reason),
-		zap.String("detail", explanations[v.reason]), zap.String("transferee-member-id", membership.FormatID(target)))
+	m.attempts++
+	d.Logger.Warn("transferring leadership to a member that can serve the cluster better", zap.Stringer("reason", due.reason),
+		zap.String("detail", explanations[due.reason]), zap.String("transferee-member-id", membership.FormatID(target)))
+	return true
 }

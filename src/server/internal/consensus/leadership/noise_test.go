@@ -42,7 +42,7 @@ func (m *lossModel) round(loss func(id uint64) float64) bool {
 }
 
 func (m *lossModel) probe(p *probes, loss float64) {
-	p.add(time.Millisecond, time.Millisecond, 25*time.Millisecond, time.Second/minLateProbes)
+	p.add(time.Millisecond, time.Millisecond)
 	for elapsed := time.Duration(0); elapsed < time.Second; elapsed += 50 * time.Millisecond {
 		waited := time.Millisecond
 		for range 2 { // the request and the response
@@ -50,7 +50,7 @@ func (m *lossModel) probe(p *probes, loss float64) {
 				waited += timeout
 			}
 		}
-		p.add(waited, waited, 25*time.Millisecond, time.Second/minLateProbes)
+		p.add(waited, waited)
 		elapsed += waited
 	}
 	p.endRound()
@@ -96,12 +96,12 @@ func TestALongerRouteBecomesDistance(t *testing.T) {
 	var p probes
 	probeFor := func(rounds int, roundTrip time.Duration) Link {
 		for range rounds {
-			p.add(roundTrip, roundTrip, 25*time.Millisecond, time.Second)
+			p.add(roundTrip, roundTrip)
 			p.endRound()
 		}
 		return p.link()
 	}
 	g.Expect(probeFor(10, time.Millisecond)).To(Equal(Link{RoundTripMS: 1}))
-	g.Expect(probeFor(2, 81*time.Millisecond)).To(Equal(Link{RoundTripMS: 1, LateMS: []int{0, 80, 80}}))
+	g.Expect(probeFor(2, 81*time.Millisecond)).To(Equal(Link{RoundTripMS: 1, LateMS: append([]int{0, 80, 80}, make([]int, recentRounds-3)...)}))
 	g.Expect(probeFor(2*distanceRounds+rememberedRounds, 81*time.Millisecond)).To(Equal(Link{RoundTripMS: 81}))
 }

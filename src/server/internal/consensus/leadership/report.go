@@ -1,7 +1,7 @@
 package leadership
 
 // Report is what a member tells its peers every second, so that each has the same picture of all links. It does not change while
-// all is well. A round is one election timeout, but at least a second.
+// all is well.
 type Report struct {
 	// Fit means that the member could take over as the leader.
 	Fit bool `json:"fit,omitempty"`
@@ -19,11 +19,13 @@ type Report struct {
 type Link struct {
 	// Connected means that the raft streams have been up for steadyRounds.
 	Connected bool `json:"connected,omitempty"`
-	// Heard means that a report has arrived within heardRounds. An etcd member sends none.
-	Heard bool `json:"heard,omitempty"`
+	// Heard means that a report has arrived within freshRounds, and Silent that none has for silentRounds. An etcd member sends none.
+	Heard  bool `json:"heard,omitempty"`
+	Silent bool `json:"silent,omitempty"`
 	// RoundTripMS is the shortest recent round trip of a probe, rounded up. It is 0 until a probe has succeeded.
 	RoundTripMS int `json:"rtt,omitempty"`
-	// LateMS is the time by which probes were late in each of recentRounds, from the current one back, without trailing zeros.
+	// LateMS is the time by which probes were late in each of recentRounds, from the current one back. It is empty if none was.
+	// Otherwise its length is fixed, because a report that keeps its length is sent as a delta.
 	LateMS []int `json:"late,omitempty"`
 	// EarlierMS is the sum of that time over the rounds before, up to rememberedRounds.
 	EarlierMS int `json:"earlier,omitempty"`

@@ -3,19 +3,31 @@ package leadership
 import (
 	"math"
 	"slices"
+	"time"
 
 	"quoin.dev/server/internal/consensus/raftnode"
 )
 
-// The rule counts in rounds. A member measures for recentRounds, and remembers for rememberedRounds.
+// The times do not scale with the heartbeat interval, since their causes do not: a retransmission takes 200 ms, a CPU quota has a period
+// of 100 ms, and reports come once a second.
 const (
+	round   = time.Second
+	roundMS = int(round / time.Millisecond)
+	// margin is the least delay that counts as late, and the least distance that matters.
+	margin   = 25 * time.Millisecond
+	marginMS = int(margin / time.Millisecond)
+)
+
+const (
+	// A member judges by recentRounds, and remembers for rememberedRounds.
 	recentRounds     = 30
 	rememberedRounds = 300
 	steadyRounds     = 4
-	heardRounds      = 3
-	// freshRounds is how long a report describes its sender. It is less than heardRounds, so that a peer which has just exited is
-	// never missed by the leader and still heard in another's report.
-	freshRounds = 2
+
+	// A report describes its sender for freshRounds. Another member may say for one more round that it has heard that sender, and that
+	// report is fresh in turn. silentRounds exceeds the sum, so a member that has exited never counts as both silent and heard.
+	freshRounds  = 2
+	silentRounds = 2*freshRounds + 2
 
 	// minLateProbes is the least number of probes that show a member to be late: each counts for at most that part of a round.
 	minLateProbes = 3
@@ -27,8 +39,6 @@ const (
 type view struct {
 	voters  []uint64
 	reports map[uint64]Report // the fresh ones, this member's included
-	// roundMS is the length of a round. marginMS is the least delay that counts as late, and the least distance that matters.
-	roundMS, marginMS int
 }
 
 // verdict says why another voter would be a better leader, and which. It is zero if none would.
@@ -81,14 +91,14 @@ func (v view) canReplace(candidate, leader uint64) bool {
 			return false
 		}
 	}
-	return r.Fit && v.distanceMS(candidate) <= v.distanceMS(leader)+v.marginMS
+	return r.Fit && v.distanceMS(candidate) <= v.distanceMS(leader)+marginMS
 }
 
 // reachesMore reports whether candidate is in steady contact with a voter that leader has lost.
 func (v view) reachesMore(candidate, leader uint64) bool {
 	return slices.ContainsFunc(v.voters, func(id uint64) bool {
 		lost, kept := v.reports[leader].Links[id], v.reports[candidate].Links[id]
-		return id != leader && !lost.Connected && !lost.Heard && kept.Connected && kept.Heard
+		return id != leader && !lost.Connected && lost.Silent && kept.Connected && kept.Heard
 	})
 }
 
@@ -99,7 +109,7 @@ func (v view) witnesses(late uint64, rounds, noiseMS int) (count int) {
 		rounds -= freshRounds - 1
 	}
 	for _, id := range v.voters {
-		if id != late && v.reports[id].Links[late].lateMS(rounds) >= v.roundMS/minLateProbes*minLateProbes+noiseMS {
+		if id != late && v.reports[id].Links[late].lateMS(rounds) >= roundMS/minLateProbes*minLateProbes+noiseMS {
 			count++
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 // healthyView returns voters 1 to count, a millisecond apart.
 func healthyView(count int) view {
-	v := view{reports: map[uint64]Report{}, roundMS: 1000, marginMS: 25}
+	v := view{reports: map[uint64]Report{}}
 	for id := range uint64(count) {
 		v.voters = append(v.voters, id+1)
 	}
@@ -32,7 +32,7 @@ func healthyView(count int) view {
 //
 //	led=N           the leader's rounds in office
 //	2 unfit         a member: unfit, calm=N, or silent if it has no fresh report
-//	2>1 late=300x4  how 2 sees 1: late=MSxROUNDS, earlier=MS, rtt=MS, down, reconnected, unheard
+//	2>1 late=300x4  how 2 sees 1: late=MSxROUNDS, earlier=MS, rtt=MS, down, just-down, reconnected, unheard
 //	2-1 down        the same in both directions; * stands for each member
 func TestRule(t *testing.T) {
 	transcript.Run(t, "testdata/rule", func(t *testing.T, input string) string {
@@ -105,9 +105,11 @@ func changedLink(t *testing.T, link Link, change string) Link {
 	case "rtt":
 		link.RoundTripMS = number(t, value)
 	case "down":
-		link.Connected, link.Heard = false, false
+		link.Connected, link.Heard, link.Silent = false, false, true
 	case "reconnected":
 		link.Connected = false
+	case "just-down":
+		link.Connected, link.Heard = false, false
 	case "unheard":
 		link.Heard = false
 	default:

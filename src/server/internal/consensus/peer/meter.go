@@ -133,3 +133,9 @@ func (t *Transfers) begin() func(ok bool) {
 		t.Took.Since(begun)
 	}
 }
+
+// SentBytes returns the total that was sent to all members.
+func (m *Meter) SentBytes() (sum uint64) {
+	m.Each(func(_ uint64, l *Link) { sum += l.SentBytes.Load() })
+	return sum
+}

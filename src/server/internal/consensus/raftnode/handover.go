@@ -30,14 +30,16 @@ func (r Reason) String() string {
 	return [...]string{Unfit: "unfit", Late: "late", BrokenLink: "broken_link"}[r]
 }
 
-// yieldTicks bounds the transfer of a leader that could continue. Raft would hold proposals for a whole election timeout.
+// yieldTicks is how long a leader that could continue waits for its successor to catch up. Raft would hold proposals for a whole
+// election timeout.
 const yieldTicks = 3
 
 // handover is the last transfer that this node has begun on its own. It may succeed even after it was aborted.
 type handover struct {
 	reason       Reason
 	term, target uint64
-	tick         int
+	tick         int // when it began
+	caughtUp     int // the tick at which the target was seen to have the whole log, or 0
 }
 
 // Yield transfers leadership to one of candidates, and returns which. It returns raft.None unless this node leads in term and a candidate
@@ -71,9 +73,20 @@ func (c *core) handOver(reason Reason, f followers) uint64 {
 
 // abortSlowYield runs at every tick. An unfit leader waits for raft's timeout instead, since it has no alternative.
 func (c *core) abortSlowYield() {
-	h := c.handover
-	due := h.reason != 0 && h.reason != Unfit && c.ticks == h.tick+yieldTicks+1
-	if due && c.raw.BasicStatus().LeadTransferee == h.target {
+	h := &c.handover
+	if h.reason == 0 || h.reason == Unfit || c.ticks-h.tick > c.cfg.ElectionTicks || c.raw.BasicStatus().LeadTransferee != h.target {
+		return
+	}
+	last, _ := c.cfg.Storage.LastIndex() // in memory: it cannot fail
+	if h.caughtUp == 0 && c.raw.Status().Progress[h.target].Match == last {
+		h.caughtUp = c.ticks
+	}
+	deadline := h.tick + yieldTicks
+	if h.caughtUp != 0 {
+		// The target has been told to campaign. If that message is merely late, new entries would make it depose this node and lose.
+		deadline = h.caughtUp + c.cfg.ElectionTicks/2
+	}
+	if c.ticks > deadline {
 		c.raw.TransferLeader(c.cfg.ID)
 	}
 }

@@ -3,6 +3,7 @@ package raftnode
 import (
 	"testing"
 	"testing/synctest"
+	"time"
 
 	. "github.com/onsi/gomega"
 	"go.etcd.io/raft/v3/raftpb"
@@ -33,18 +34,31 @@ func TestYieldChoosesACandidateThatHasCaughtUp(t *testing.T) {
 	}
 }
 
-func TestSuccessorThatDoesNotCampaignHoldsProposalsOnlyBriefly(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newEstablishedLeader(t)
-		s.w.Expect(s.Yield(2, Late, []uint64{2})).To(BeEquivalentTo(2))
-		s.w.Expect(s.Propose(Proposal{Data: []byte("x")})).To(Succeed())
-		s.sleep(yieldTicks * tick)
-		s.w.Expect(s.Synced()).To(BeEquivalentTo(11))
-		s.sleep(tick)
-		s.w.Expect(s.Synced()).To(BeEquivalentTo(12))
-		s.w.Expect(s.Leader()).To(BeEquivalentTo(1))
-		s.w.Expect(s.LastHandover()).To(BeZero())
-	})
+func TestSuccessorThatDoesNotTakeOverHoldsProposalsOnlyBriefly(t *testing.T) {
+	for name, c := range map[string]struct {
+		lacksEntry bool
+		heldTicks  time.Duration
+	}{
+		"it does not catch up": {lacksEntry: true, heldTicks: yieldTicks},
+		"it does not campaign": {heldTicks: 6},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newEstablishedLeader(t)
+			if c.lacksEntry {
+				s.w.Expect(s.Propose(Proposal{Data: []byte("uncommitted")})).To(Succeed())
+				synctest.Wait()
+			}
+			last := s.Synced()
+			s.w.Expect(s.Yield(2, Late, []uint64{2})).To(BeEquivalentTo(2), name)
+			s.w.Expect(s.Propose(Proposal{Data: []byte("held")})).To(Succeed())
+			s.sleep(c.heldTicks * tick)
+			s.w.Expect(s.Synced()).To(Equal(last), name)
+			s.sleep(tick)
+			s.w.Expect(s.Synced()).To(Equal(last+1), name)
+			s.w.Expect(s.Leader()).To(BeEquivalentTo(1))
+			s.w.Expect(s.LastHandover()).To(BeZero())
+		})
+	}
 }
 
 func TestHandoverIsCountedOnceItHasEndedTheTerm(t *testing.T) {
