@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quoin.dev/client"
+	"quoin.dev/ctl/internal/observe/probe"
 	"quoin.dev/ctl/internal/operate/admin"
 	"quoin.dev/ctl/internal/term"
 	"quoin.dev/pkg/cli"
@@ -56,7 +57,7 @@ func (a *app) acknowledge(ctx context.Context, cluster *admin.Cluster, ref strin
 		return fmt.Errorf("%s must be running: %s", m.Name(), m.Problem())
 	}
 	resp, err := cluster.Acknowledge(ctx, m)
-	if errors.Is(err, admin.ErrUnsupported) {
+	if errors.Is(err, probe.ErrUnsupported) {
 		return fmt.Errorf("%s runs etcd or an earlier release of quoin, which reports no outvoted data", m.Name())
 	} else if err != nil {
 		return fmt.Errorf("%s: %w", m.Name(), err)

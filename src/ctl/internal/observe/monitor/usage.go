@@ -71,7 +71,7 @@ func (u *Usage) Sample(q Query) (s top.Sample, err error) {
 	var legacy []string
 	for i, m := range members {
 		source := top.Source{Name: nameOf(m), ID: m.Listed.ID, Endpoint: m.Endpoint, Status: m.Status, Top: m.Top}
-		if source.FromMetrics = errors.Is(errs[i], probe.ErrNoUsage); source.FromMetrics {
+		if source.FromMetrics = errors.Is(errs[i], probe.ErrUnsupported); source.FromMetrics {
 			legacy = append(legacy, source.Name)
 		} else if errs[i] != nil {
 			source.Trouble = errs[i].Error()

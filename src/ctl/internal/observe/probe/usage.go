@@ -23,8 +23,8 @@ import (
 // usageWait bounds how long a diagnosis waits for the consumers, which it can do without.
 const usageWait = 2 * time.Second
 
-// ErrNoUsage means that a member has no Usage service: it is etcd, an older quoin, or a proxy.
-var ErrNoUsage = errors.New("the member does not report its usage")
+// ErrUnsupported means that a member lacks a request: it is etcd, an older quoin, or a proxy.
+var ErrUnsupported = errors.New("the member does not report its usage")
 
 // Members runs the part of a round that needs no quorum. It fails unless the endpoints return the member list of one cluster.
 func (p *Prober) Members() ([]diagnosis.Member, error) {
@@ -66,7 +66,7 @@ func (p *Prober) Top(members []diagnosis.Member, request *usagepb.TopRequest, ti
 	asking.Wait()
 	for i, err := range errs {
 		p.auth.check(err)
-		if errors.Is(err, ErrNoUsage) || errors.Is(err, rpctypes.ErrPermissionDenied) {
+		if errors.Is(err, ErrUnsupported) || errors.Is(err, rpctypes.ErrPermissionDenied) {
 			p.target(members[i].Endpoint).noUsage = err
 		}
 	}
@@ -118,7 +118,7 @@ func usageError(c *client.Client, err error) error {
 	case err == nil:
 		return nil
 	case code == codes.Unimplemented:
-		return ErrNoUsage
+		return ErrUnsupported
 	case code == codes.DeadlineExceeded:
 		return context.DeadlineExceeded
 	case isRejection(err):

@@ -67,7 +67,7 @@ func (c *Cluster) Profile(ctx context.Context, m Member, name string, duration t
 	switch {
 	case pageErr == nil:
 		return content, nil
-	case !errors.Is(err, ErrUnsupported):
+	case !errors.Is(err, probe.ErrUnsupported):
 		return nil, err
 	case errors.Is(pageErr, ErrNoPage):
 		return nil, errors.New("this member serves profiles only with --enable-pprof")

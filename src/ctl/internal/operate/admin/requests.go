@@ -18,9 +18,6 @@ import (
 // spaceTimeout allows for an index with millions of keys.
 const spaceTimeout = 30 * time.Second
 
-// ErrUnsupported means that a member lacks a request: it is etcd, an older quoin, or a proxy.
-var ErrUnsupported = probe.ErrNoUsage
-
 // Alarms returns the active alarms.
 func (c *Cluster) Alarms(ctx context.Context) ([]*client.AlarmMember, error) {
 	resp, err := callVoter(ctx, c, 0, c.timeout, func(ctx context.Context, cl *client.Client) (*client.AlarmResponse, error) {
@@ -87,7 +84,7 @@ func (c *Cluster) Promote(ctx context.Context, id uint64) error {
 	return err
 }
 
-// Finalize asks m to validate or to enable the end of a migration, and returns the cluster version afterwards, or ErrUnsupported.
+// Finalize asks m to validate or to enable the end of a migration, and returns the cluster version afterwards, or probe.ErrUnsupported.
 func (c *Cluster) Finalize(ctx context.Context, m Member, action client.DowngradeAction) (string, error) {
 	// The member waits for all others, and its error names those that are silent.
 	resp, err := call(ctx, c, m, maxRequestTimeout, func(ctx context.Context, cl *client.Client) (*client.DowngradeResponse, error) {
@@ -95,14 +92,14 @@ func (c *Cluster) Finalize(ctx context.Context, m Member, action client.Downgrad
 	})
 	switch code := probe.Code(err); {
 	case code == codes.Unimplemented, errors.Is(err, rpctypes.Error(rpctypes.ErrGRPCWrongDowngradeVersionFormat)):
-		err = ErrUnsupported
+		err = probe.ErrUnsupported
 	case code == codes.FailedPrecondition:
 		err = errors.New(status.Convert(err).Message())
 	}
 	return resp.GetVersion(), err
 }
 
-// Space returns the largest prefixes and keys with their history, or ErrUnsupported.
+// Space returns the largest prefixes and keys with their history, or probe.ErrUnsupported.
 func (c *Cluster) Space(ctx context.Context, m Member) (*usagepb.SpaceResponse, error) {
 	return callUsage(ctx, c, m, spaceTimeout, func(ctx context.Context, usage usagepb.UsageClient) (*usagepb.SpaceResponse, error) {
 		return usage.Space(ctx, &usagepb.SpaceRequest{})
@@ -112,20 +109,20 @@ func (c *Cluster) Space(ctx context.Context, m Member) (*usagepb.SpaceResponse, 
 // Scan is the substitute for Space on etcd. It reads all current keys and values.
 func (c *Cluster) Scan(m Member) (*usagepb.SpaceResponse, error) { return c.prober.Scan(m.Member) }
 
-// Top returns the heaviest consumers, or ErrUnsupported.
+// Top returns the heaviest consumers, or probe.ErrUnsupported.
 func (c *Cluster) Top(ctx context.Context, m Member, r *usagepb.TopRequest) (*usagepb.TopResponse, error) {
 	return callUsage(ctx, c, m, c.timeout, func(ctx context.Context, usage usagepb.UsageClient) (*usagepb.TopResponse, error) {
 		return usage.Top(ctx, r)
 	})
 }
 
-// Acknowledge ends the member's report that a majority has outvoted it, or returns ErrUnsupported.
+// Acknowledge ends the member's report that a majority has outvoted it, or returns probe.ErrUnsupported.
 func (c *Cluster) Acknowledge(ctx context.Context, m Member) (*usagepb.AcknowledgeResponse, error) {
 	resp, err := call(ctx, c, m, c.timeout, func(ctx context.Context, cl *client.Client) (*usagepb.AcknowledgeResponse, error) {
 		return usagepb.NewRepairClient(cl.ActiveConnection()).Acknowledge(ctx, &usagepb.AcknowledgeRequest{})
 	})
 	if probe.Code(err) == codes.Unimplemented {
-		err = ErrUnsupported
+		err = probe.ErrUnsupported
 	}
 	return resp, err
 }
@@ -137,7 +134,7 @@ func callUsage[T any](ctx context.Context, c *Cluster, m Member, timeout time.Du
 		return request(ctx, usagepb.NewUsageClient(cl.ActiveConnection()))
 	})
 	if probe.Code(err) == codes.Unimplemented || RefusedByLearner(err) {
-		err = ErrUnsupported
+		err = probe.ErrUnsupported
 	}
 	return response, err
 }

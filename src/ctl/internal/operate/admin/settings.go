@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"quoin.dev/api/usagepb"
+	"quoin.dev/ctl/internal/observe/probe"
 )
 
 // Settings are the settings of a member that differ from the defaults. Secrets are replaced with usagepb.Redacted.
@@ -38,7 +39,7 @@ func (c *Cluster) Settings(ctx context.Context, m Member) (Settings, error) {
 	switch {
 	case pageErr == nil:
 		return parseCommandLine(vars.Cmdline), nil
-	case errors.Is(err, ErrUnsupported):
+	case errors.Is(err, probe.ErrUnsupported):
 		return Settings{}, pageErr
 	}
 	return Settings{}, err

@@ -9,6 +9,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/observe/diagnosis"
+	"quoin.dev/ctl/internal/observe/probe"
 	"quoin.dev/ctl/internal/operate/admin"
 	"quoin.dev/ctl/internal/term"
 	"quoin.dev/pkg/sleep"
@@ -89,7 +90,7 @@ func validate(ctx context.Context, cluster Finalizer, members admin.Members) (vi
 		return via, from, fmt.Errorf("cannot finalize the migration: first switch %s to quoin", withSoftware(older))
 	}
 	for _, m := range members.LeaderFirst() {
-		if version, err := cluster.Finalize(ctx, m, client.DowngradeValidate); !errors.Is(err, admin.ErrUnsupported) {
+		if version, err := cluster.Finalize(ctx, m, client.DowngradeValidate); !errors.Is(err, probe.ErrUnsupported) {
 			return m, diagnosis.ParseEtcdVersion(version), err
 		}
 	}

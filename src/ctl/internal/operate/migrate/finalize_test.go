@@ -12,6 +12,7 @@ import (
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/observe/diagnosis"
+	"quoin.dev/ctl/internal/observe/probe"
 	"quoin.dev/ctl/internal/operate/admin"
 	"quoin.dev/ctl/internal/operate/admin/admintest"
 	"quoin.dev/ctl/internal/term"
@@ -44,7 +45,7 @@ func (c *fakeCluster) members() admin.Members {
 
 func (c *fakeCluster) Finalize(_ context.Context, m admin.Member, action client.DowngradeAction) (string, error) {
 	if needsSwitch(m) {
-		return "", admin.ErrUnsupported
+		return "", probe.ErrUnsupported
 	}
 	if action == client.DowngradeValidate {
 		return m.Software.ClusterVersion, c.refusal

@@ -15,6 +15,7 @@ import (
 	"quoin.dev/api/rpctypes"
 	"quoin.dev/api/usagepb"
 	"quoin.dev/client"
+	"quoin.dev/ctl/internal/observe/probe"
 	"quoin.dev/ctl/internal/operate/admin"
 	"quoin.dev/ctl/internal/operate/admin/admintest"
 	"quoin.dev/ctl/internal/term"
@@ -56,7 +57,7 @@ func (c *full) space(historyBytes, revisions int64) *usagepb.SpaceResponse {
 
 func (c *full) Space(context.Context, admin.Member) (*usagepb.SpaceResponse, error) {
 	if c.etcd {
-		return nil, admin.ErrUnsupported
+		return nil, probe.ErrUnsupported
 	}
 	return c.space(testQuota-c.liveBytes, 250), nil
 }

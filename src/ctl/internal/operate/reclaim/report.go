@@ -9,6 +9,7 @@ import (
 	"text/tabwriter"
 
 	"quoin.dev/api/rpctypes"
+	"quoin.dev/ctl/internal/observe/probe"
 	"quoin.dev/ctl/internal/observe/top"
 	"quoin.dev/ctl/internal/operate/admin"
 	"quoin.dev/pkg/human"
@@ -33,7 +34,7 @@ func (r *reclaimer) measure(ctx context.Context) error {
 		switch {
 		case errors.Is(err, rpctypes.ErrPermissionDenied):
 			return withRoleHint(err)
-		case errors.Is(err, admin.ErrUnsupported):
+		case errors.Is(err, probe.ErrUnsupported):
 			r.legacy = true
 		case err == nil:
 			r.space = space

@@ -81,9 +81,6 @@ func (t *Transport) RemoveOthers(keep []uint64) {
 	t.client.closeIdle()
 }
 
-// RemoveAll disconnects from all members.
-func (t *Transport) RemoveAll() { t.RemoveOthers(nil) }
-
 // AddRemote makes it possible to send to a member that the local membership does not contain yet. Known members stay as
 // they are. At most 64 remotes are kept, since any sender of a request can become one.
 func (t *Transport) AddRemote(id uint64, urls []string) {

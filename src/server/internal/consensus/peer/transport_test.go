@@ -435,7 +435,7 @@ func TestURLsAreTriedInTurnAndCanChange(t *testing.T) {
 		if a.ActiveSince(2).IsZero() {
 			t.Fatal("the new URL was not used")
 		}
-		a.RemoveAll()
+		a.RemoveOthers(nil)
 		synctest.Wait()
 		if !a.ActiveSince(2).IsZero() || len(a.directory.Load().peers) != 0 {
 			t.Fatal("RemoveAll left somebody")
@@ -489,7 +489,7 @@ func TestStopEndsEverythingAtOnce(t *testing.T) {
 		members[0].Send([]*raftpb.Message{heartbeat(1, 2, 1)})
 		members[0].AddPeer(4, []string{"http://m4:1"})
 		members[0].AddRemote(5, []string{"http://m5:1"})
-		members[0].RemoveAll()
+		members[0].RemoveOthers(nil)
 	})
 }
 
