@@ -36,3 +36,16 @@ func TestAlarmIsForMembersThatKeepServing(t *testing.T) {
 		w.Expect(leader.Store.Alarms(pb.AlarmType_NONE)).To(HaveLen(2))
 	})
 }
+
+// The shutdown cancels the member's recheck. It will not keep serving, and its next start compares again.
+func TestMemberThatStopsDuringItsRecheckCausesNoAlarm(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := newTrio(t, nil)
+		c.start(t, 0, 1, 2)
+		c.makeLeader(t, 1)
+		leader, stopping := c.members[1], c.members[0]
+		stopping.Stop() // its peer port still responds
+		noError(t, leader.Arbiter.Alarm(t.Context(), stopping.ID))
+		NewWithT(t).Expect(leader.Store.Alarms(pb.AlarmType_NONE)).To(BeEmpty())
+	})
+}

@@ -76,5 +76,6 @@ func (a *Arbiter) recheck(ctx context.Context) (decided bool) {
 	if errors.Is(err, errs.ErrDiffers) {
 		a.Differs()
 	}
-	return err == nil || a.Health.Check(health.ServeKeys) != nil
+	stopping := a.Stopper.Context().Err() != nil // its next start compares again
+	return err == nil || stopping || a.Health.Check(health.ServeKeys) != nil
 }
