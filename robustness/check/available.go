@@ -42,11 +42,13 @@ type outageSegment struct {
 	why      string
 }
 
+func (s outageSegment) tooLong() bool { return s.bound > 0 && s.to-s.from > s.bound }
+
 // available checks that the outages between acknowledged writes stay within their bounds.
 func available(_ context.Context, e *evidence, v *verdictBuilder) {
 	times := e.writeAckTimes()
 	if len(times) == 0 {
-		if len(e.Operations) > 0 {
+		if len(e.Operations) > 0 && !e.lackedQuorumThroughout() {
 			v.report(history.Finding{At: e.Loaded, Text: fmt.Sprintf("expected writes to be acknowledged, found none among %d operations", len(e.Operations))})
 		}
 		return
@@ -57,7 +59,7 @@ func available(_ context.Context, e *evidence, v *verdictBuilder) {
 		longest = max(longest, t-last)
 		e.recordOutage(byKind, last, t)
 		for _, s := range e.splitOutage(last, t) {
-			if s.bound > 0 && s.to-s.from > s.bound {
+			if s.tooLong() {
 				v.report(history.Finding{At: s.to, Text: fmt.Sprintf("expected an acknowledged write within %v of %s, found none from %s to %s (%v)",
 					s.bound, s.why, at(s.from), at(s.to), (s.to - s.from).Round(time.Millisecond))})
 			}
@@ -68,6 +70,14 @@ func available(_ context.Context, e *evidence, v *verdictBuilder) {
 	for _, kind := range slices.Sorted(maps.Keys(byKind)) {
 		v.Judged += fmt.Sprintf("; %s %.2f s", kind, byKind[kind].Seconds())
 	}
+}
+
+// lackedQuorumThroughout reports whether the quorum was lost during the workload, and was never there for longer than an outage may last.
+func (e *evidence) lackedQuorumThroughout() bool {
+	first := slices.MinFunc(e.Operations, func(a, b history.Operation) int { return cmp.Compare(a.Call, b.Call) })
+	segments := e.splitOutage(first.Call, max(cmp.Or(e.Stopping, e.Loaded), first.Call))
+	lost := slices.ContainsFunc(segments, func(s outageSegment) bool { return s.bound == 0 })
+	return lost && !slices.ContainsFunc(segments, outageSegment.tooLong)
 }
 
 // writeAckTimes returns the sorted times at which writes were acknowledged during the workload.

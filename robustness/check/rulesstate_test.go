@@ -131,6 +131,12 @@ var stateRules = []rule{
 		s.do(0, get("k"))
 		return s.end()
 	}},
+	{"no write although the quorum came back", "available", "expected writes to be acknowledged", func(s *recordBuilder) *history.Record {
+		s.do(0, get("k"))
+		s.now += 30 * time.Second
+		s.Faults = []history.Fault{fault("kill", 2*time.Second, 15*time.Second, "m1", "m2")}
+		return s.end()
+	}},
 	{"a pause without a fault", "available", "within 5s of the previous write", paused(7 * time.Second)},
 	{"a pause after the death of one", "available", "of the start of kill on m1", paused(9*time.Second, fault("kill", 2*time.Second, 20*time.Second, "m1"))},
 	{"a pause after the return of a majority", "available", "within 10s of the end of kill on m1, m2", paused(30*time.Second, fault("kill", 2*time.Second, 15*time.Second, "m1", "m2"))},
