@@ -21,7 +21,7 @@ func newEndpoint(t *testing.T) endpoint {
 	t.Cleanup(func() { must(t, h.Remove()) })
 	conn, err := net.ListenPacket("udp", h.IP+":0")
 	must(t, err)
-	t.Cleanup(func() { conn.Close() })
+	t.Cleanup(func() { _ = conn.Close() })
 	return endpoint{h, conn}
 }
 

@@ -110,7 +110,8 @@ func (w *world) playHandover() {
 		return
 	}
 	leader, followers := all[at], shuffled(without(all, all[at]))
-	stop := repeat(200*time.Millisecond, func() { go writer.writeOnce(anyOf(followers...)) })
+	write := func(through *machine) { _ = writer.writeOnce(through) } // it may fail during the fault
+	stop := repeat(200*time.Millisecond, func() { go write(anyOf(followers...)) })
 	switch anyOf("leader", "leader", "leader", "follower", "all", "all") {
 	case "leader":
 		w.ailLeader(leader, followers)

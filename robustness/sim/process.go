@@ -116,7 +116,8 @@ func (p *process) runMember() (damaged bool) {
 	}()
 	const fewWorkers = 64 // a seed starts many servers, and has few clients
 	server, _ := rpc.NewServer(running, rpc.Options{KeepAliveMinTime: 5 * time.Second, StreamWorkers: fewWorkers})
-	go server.Serve(p.listen(clientPort))
+	clients := p.listen(clientPort)
+	go func() { _ = server.Serve(clients) }() // it ends with the process
 	go p.observe(serving, running)
 	select {
 	case <-running.Links.Removed():
