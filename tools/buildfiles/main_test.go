@@ -36,7 +36,7 @@ func TestStaleFilesAreNamedAndMended(t *testing.T) {
 		g.Expect(string(data)).To(ContainSubstring(old))
 		g.Expect(os.WriteFile(name, []byte(strings.Replace(string(data), old, replacement, 1)), 0o600)).To(Succeed())
 	}
-	edit("src/pkg/vfs/BUILD.bazel", `"mem.go",`, "")
+	edit("src/pkg/vfs/BUILD.bazel", `"save.go",`, "")
 	edit(moduleFile, `"org_uber_go_zap",`, `"org_uber_go_zip",`)
 	g.Expect(os.Remove("src/storage/state/lease/BUILD.bazel")).To(Succeed())
 	g.Expect(run(true)).To(MatchError(Equal(
