@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	. "github.com/onsi/gomega"
@@ -86,6 +87,7 @@ func TestDirectCallsLookLikeThoseOverTheConnection(t *testing.T) {
 		}
 		for _, user := range []string{limited, bare, forger} {
 			want := outcome(remote, user, ranging("a", "b"))
+			synctest.Wait() // gRPC may finish its first call before it reports the connection as ready
 			w.Expect(outcome(local, user, ranging("a", "b"))).To(Equal(want), user)
 		}
 
