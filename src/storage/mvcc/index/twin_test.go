@@ -39,13 +39,6 @@ func (t *twin) Tombstone(key []byte, mod Rev) bool {
 	return true
 }
 
-func (t *twin) Restore(key []byte, m Meta) {
-	if m.Tombstone {
-		m = Meta{Mod: m.Mod, Tombstone: true}
-	}
-	t.push(key, m)
-}
-
 func (t *twin) Get(key []byte, atRev int64) (Meta, bool) {
 	h := t.histories[string(key)]
 	for i := len(h) - 1; i >= 0; i-- {
