@@ -182,9 +182,7 @@ func Judge(f Facts) Report {
 		an.addMember(&f.Members[i])
 	}
 	r.Quorum = r.Voters/2 + 1
-	if f.Read == "" && !f.NoCommits {
-		r.MayFail = max(0, r.Working-an.stalled-r.Quorum)
-	}
+	an.countTolerance()
 	if f.Split != "" {
 		an.addReason(Unavailable, "%s. Check --endpoints. %s", f.Split, initialSettingsAdvice)
 	}
@@ -246,7 +244,7 @@ type analyzer struct {
 	facts     Facts
 	report    *Report
 	reasons   [Unavailable + 1][]string
-	broken    bool // a member does not work
+	broken    bool // a member does not work, or a link that a quorum may need
 	reachable int  // voters that respond
 	eligible  int  // those of them that are not repairing, rejoining or diverged
 	stalled   int  // voters that work, but whose disk no quorum can count on

@@ -37,7 +37,7 @@ func TestMembersThatShouldNotLead(t *testing.T) {
 			members: "l f down,tardy", verdict: diagnosis.AtRisk, findings: 1, first: "m3 is unreachable", never: []string{"fit to lead"},
 		},
 		"a broken link between followers": {
-			members: "l f,cut f,cut", links: "23=timeout 32=timeout", verdict: diagnosis.Degraded, findings: 1, first: "m2, m3 cannot connect",
+			members: "l f,cut f,cut", links: "23=timeout 32=timeout", verdict: diagnosis.AtRisk, findings: 1, first: "m2, m3 cannot connect",
 			once: []string{"firewall", "m2, m3 are not fit to lead"}, never: []string{stillLeads},
 		},
 		"a broken link to the leader": {
@@ -45,11 +45,11 @@ func TestMembersThatShouldNotLead(t *testing.T) {
 			once: []string{"m1 is still the leader", stillLeads, "move-leader m3"},
 		},
 		"a link with a different error at each end": {
-			members: "l f,cut f,cut", links: "23=timeout 32=refused", verdict: diagnosis.Degraded, findings: 2, first: "m2 cannot connect",
+			members: "l f,cut f,cut", links: "23=timeout 32=refused", verdict: diagnosis.AtRisk, findings: 2, first: "m2 cannot connect",
 			once: []string{"fit to lead"},
 		},
 		"a broken link in a cluster that does not hand over": {
-			members: "l f f", links: "23=timeout 32=timeout", verdict: diagnosis.Degraded, findings: 1, first: "m2, m3 cannot connect",
+			members: "l f f", links: "23=timeout 32=timeout", verdict: diagnosis.AtRisk, findings: 1, first: "m2, m3 cannot connect",
 			never: []string{"fit to lead"},
 		},
 		"a link to a member that has just gone down": {
