@@ -196,3 +196,24 @@ func TestHealthyClusterProbesSlowly(t *testing.T) {
 		}
 	})
 }
+
+func TestLastingSlowRequestsDoNotDelayAHandover(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c, old := settledTrio(t, nil)
+		c.writeSteadily(t, (old+1)%3)
+		repeat(t, func(int) {
+			for _, m := range c.members {
+				m.Meter.Node.SlowestCommit.Observe(50 * time.Millisecond) // as with slow disks
+			}
+			time.Sleep(time.Second)
+		})
+		time.Sleep(2 * time.Minute)
+		c.network.DelayFunc(func(from, to string) time.Duration {
+			if from == c.ports[old].address || to == c.ports[old].address {
+				return 15 * time.Millisecond
+			}
+			return latency
+		})
+		NewWithT(t).Eventually(c.leader, 8*time.Second).ShouldNot(BeElementOf(old, -1))
+	})
+}

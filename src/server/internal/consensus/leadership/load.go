@@ -11,9 +11,8 @@ const (
 	queuedParts = 100
 	queueDelay  = 2 * time.Millisecond
 
-	// A process has a substantial share if it uses one part in substantialParts of its CPUs, or busierFactor times as much as each peer.
+	// A process has a substantial share if it uses one part in substantialParts of its CPUs.
 	substantialParts = 8
-	busierFactor     = 2
 	// idleMilliCPU is more than an idle member uses. Reports omit a use below it, so that they do not change.
 	idleMilliCPU = 30
 )
@@ -26,10 +25,11 @@ type Load struct {
 }
 
 // saturated reports whether the process is late by its own work, so that another leader would fare no better. One that is starved or paused
-// queues too, but gets little done. On a host where every process gets little, the comparison with the busiest peer still tells.
-func (l Load) saturated(peerMilliCPU int) bool {
+// queues too, but gets little done. On a host where every process gets little, the comparison with the busiest peer still tells:
+// replication alone costs a leader less than it costs all its followers together.
+func (l Load) saturated(peers, peerMilliCPU int) bool {
 	ofOwnCPUs := l.MilliCPU >= 1000*l.CPUs/substantialParts
-	ofPeers := l.MilliCPU >= busierFactor*max(peerMilliCPU, idleMilliCPU)
+	ofPeers := l.MilliCPU >= max(peers, 2)*max(peerMilliCPU, idleMilliCPU)
 	return l.Queues && (ofOwnCPUs || ofPeers)
 }
 

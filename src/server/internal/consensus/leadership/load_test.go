@@ -23,8 +23,10 @@ func TestSaturated(t *testing.T) {
 		"pauses beside idle peers":         {load: Load{MilliCPU: 20, CPUs: 2, Queues: true}},
 		"much work without waiting":        {load: Load{MilliCPU: 4000, CPUs: 16}, peer: 500},
 	} {
-		NewWithT(t).Expect(c.load.saturated(c.peer)).To(Equal(c.want), name)
+		NewWithT(t).Expect(c.load.saturated(2, c.peer)).To(Equal(c.want), name)
 	}
+	starved := Load{MilliCPU: 100, CPUs: 2, Queues: true}
+	NewWithT(t).Expect(starved.saturated(4, 45)).To(BeFalse(), "a tenth of a CPU, spent on four followers")
 }
 
 func TestLoadGaugeSeesMoreWorkThanCPUs(t *testing.T) {

@@ -63,10 +63,12 @@ type Monitor struct {
 	led            int  // rounds of this term since the last attempt to hand over
 	attempts       int  // in this term
 	exposed        bool // an entry was appended in this round, before an attempt
+	dueRounds      int  // in which a handover was due since the last attempt
 	calm, milliCPU int  // as in Report
 	sentBytes      uint64
 	slowRounds     int // for how many more rounds a slow request is a reason to probe
-	quickRounds    int // for how many rounds this member has probed quickly
+	// For how many rounds each reason to probe has lasted.
+	slowFor, suspectedFor int
 
 	mu       sync.Mutex // guards the rest; no other lock is taken under it
 	probes   map[uint64]*probes
@@ -160,14 +162,10 @@ func (m *Monitor) Run(d MonitorDeps) {
 		}
 		leader, term := d.Node.Leader(), d.Node.Term()
 		if term != m.term {
-			m.term, m.led, m.attempts = term, 0, 0
+			m.term, m.led, m.attempts, m.dueRounds = term, 0, 0, 0
 		}
 		v := m.update(d)
-		pause := m.probePause(v, leader)
-		if pause == 0 {
-			m.quickRounds = 0
-		}
-		d.ProbeEvery(pause)
+		d.ProbeEvery(m.probePause(v, leader))
 		retry = nil
 		if leader == m.id && !m.handOverIfDue(d, v) {
 			// A fixed pause could stay in phase with raft's timer, after which all followers briefly count as inactive.
@@ -178,7 +176,8 @@ func (m *Monitor) Run(d MonitorDeps) {
 
 func (m *Monitor) endRound(d MonitorDeps) {
 	m.led++
-	m.quickRounds++
+	m.slowFor++
+	m.suspectedFor++
 	m.exposed = false
 	m.slowRounds = max(m.slowRounds-1, 0)
 	leader, slowest, load, busy := d.Node.Leader(), d.Slowest(), d.Load(), d.Busy()
@@ -199,7 +198,7 @@ func (m *Monitor) endRound(d MonitorDeps) {
 		}
 	}
 	m.calm = min(m.calm+1, recentRounds)
-	if busy || load.saturated(busiestPeer) {
+	if busy || load.saturated(len(m.probes), busiestPeer) {
 		m.calm = 0
 	}
 	for id, p := range m.probes {
@@ -265,16 +264,24 @@ func (m *Monitor) trackOnly(voters map[uint64]bool) {
 // probePause returns 0 unless there is a reason to probe quickly.
 func (m *Monitor) probePause(v view, leader uint64) time.Duration {
 	suspected := slices.ContainsFunc(v.voters, func(id uint64) bool { return v.reports[id].suspects() })
-	mayHandOver := len(v.voters) >= 3 && v.reports[leader].Calm > 0
-	switch {
-	case !mayHandOver, !suspected && m.slowRounds == 0:
-		return 0
-	case m.quickRounds > lastingRounds:
-		return pauseIfReasonLasts
-	case suspected:
-		return pauseAfterLateProbe
+	slow := m.slowRounds > 0
+	if !suspected {
+		m.suspectedFor = 0
 	}
-	return pauseAfterSlowRequest
+	if !slow {
+		m.slowFor = 0
+	}
+	switch mayHandOver := len(v.voters) >= 3 && v.reports[leader].Calm > 0; {
+	case !mayHandOver:
+		m.slowFor, m.suspectedFor = 0, 0
+	case suspected && m.suspectedFor <= lastingRounds:
+		return pauseAfterLateProbe
+	case slow && m.slowFor <= lastingRounds:
+		return pauseAfterSlowRequest
+	case suspected || slow:
+		return pauseIfReasonLasts
+	}
+	return 0
 }
 
 // suspects reports whether the sender has lately found a link late enough for all members to look closer.
@@ -292,9 +299,9 @@ var explanations = map[raftnode.Reason]string{
 	raftnode.BrokenLink: "this member cannot reach a voter that its successor can; `quoinctl status` names the link",
 }
 
-// handOverIfDue returns false if a handover is due, but no successor has caught up.
+// handOverIfDue returns false if a handover is due, and a successor may be about to catch up.
 func (m *Monitor) handOverIfDue(d MonitorDeps, v view) bool {
-	// An attempt holds proposals for a moment, so each failed one doubles the wait.
+	// An attempt appends entries and may hold proposals, so each failed one doubles the wait.
 	wait := steadyRounds << min(m.attempts, 8)
 	due := v.judge(m.id, m.led)
 	if due.reason == 0 || m.led < wait || len(v.reports[m.id].Moves) >= maxMoves {
@@ -302,14 +309,19 @@ func (m *Monitor) handOverIfDue(d MonitorDeps, v view) bool {
 	}
 	if !m.exposed {
 		m.exposed = true
+		m.dueRounds++
 		d.exposeStalls(d.Stopper.Context(), d.Config.Raft.HeartbeatInterval)
 	}
 	target := d.Node.Yield(m.term, due.reason, due.successors)
-	if target == 0 {
+	if target == 0 && m.dueRounds <= steadyRounds {
 		return false
 	}
-	m.led = 0 // another attempt needs new evidence
+	m.led, m.dueRounds = 0, 0 // another attempt needs new evidence
 	m.attempts++
+	if target == 0 {
+		d.Logger.Info("keeping leadership because no better member has caught up", zap.Stringer("reason", due.reason))
+		return true
+	}
 	d.Logger.Warn("transferring leadership to a member that can serve the cluster better", zap.Stringer("reason", due.reason),
 		zap.String("detail", explanations[due.reason]), zap.String("transferee-member-id", membership.FormatID(target)))
 	return true

@@ -39,11 +39,12 @@ type handover struct {
 	reason       Reason
 	term, target uint64
 	tick         int // when it began
+	aborted      bool
 	caughtUp     int // the tick at which the target was seen to have the whole log, or 0
 }
 
 // Yield transfers leadership to one of candidates, and returns which. It returns raft.None unless this node leads in term and a candidate
-// has every committed entry. If that does not take over within a few ticks, this node continues to lead.
+// has every committed entry. If that does not catch up or campaign in time, this node continues to lead.
 func (n *Node) Yield(term uint64, reason Reason, candidates []uint64) uint64 {
 	return call(n, func(c *core) uint64 {
 		// A follower does not campaign while it has a membership change to apply.
@@ -74,7 +75,8 @@ func (c *core) handOver(reason Reason, f followers) uint64 {
 // abortSlowYield runs at every tick. An unfit leader waits for raft's timeout instead, since it has no alternative.
 func (c *core) abortSlowYield() {
 	h := &c.handover
-	if h.reason == 0 || h.reason == Unfit || c.ticks-h.tick > c.cfg.ElectionTicks || c.raw.BasicStatus().LeadTransferee != h.target {
+	yielding := h.reason != 0 && h.reason != Unfit && !h.aborted
+	if !yielding || c.raw.BasicStatus().LeadTransferee != h.target {
 		return
 	}
 	last, _ := c.cfg.Storage.LastIndex() // in memory: it cannot fail
@@ -87,6 +89,7 @@ func (c *core) abortSlowYield() {
 		deadline = h.caughtUp + c.cfg.ElectionTicks/2
 	}
 	if c.ticks > deadline {
+		h.aborted = true
 		c.raw.TransferLeader(c.cfg.ID)
 	}
 }

@@ -80,3 +80,17 @@ func TestHandoverIsCountedOnceItHasEndedTheTerm(t *testing.T) {
 		})
 	}
 }
+
+func TestOperatorsTransferAfterAYieldIsNeitherAbortedNorCounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newEstablishedLeader(t)
+		s.w.Expect(s.Yield(2, Late, []uint64{2})).To(BeEquivalentTo(2))
+		s.sleep(7 * tick)
+		s.w.Expect(s.transferee()).To(BeZero())
+		s.TransferLeader(2)
+		s.sleep(tick)
+		s.w.Expect(s.transferee()).To(BeEquivalentTo(2))
+		s.receive(raftpb.MsgHeartbeat, 2, 3, &raftpb.Message{})
+		s.w.Expect(s.LastHandover()).To(BeZero())
+	})
+}

@@ -237,6 +237,7 @@ func (n *Node) Probe(ctx context.Context) error {
 // while it has a membership change to apply.
 func (n *Node) TransferLeader(target uint64) {
 	n.inbox.addCall(func(c *core) {
+		c.handover = handover{} // the caller decides from here on
 		if c.raw.BasicStatus().LeadTransferee == target {
 			c.raw.TransferLeader(c.cfg.ID) // abort the transfer in progress, which would otherwise last an election timeout
 		}

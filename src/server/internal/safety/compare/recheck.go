@@ -20,7 +20,8 @@ const RecheckPath = "/quoin/recheck"
 
 type recheckResponse struct {
 	Member uint64 `json:"member"`
-	// Fenced means that the member needs no alarm: a majority has just confirmed its data, or it serves no keys until one does.
+	// Fenced means that the member needs no alarm: a majority has just confirmed its data, it serves no keys until one does,
+	// or it is stopping.
 	Fenced bool `json:"fenced"`
 }
 
