@@ -2,28 +2,11 @@ package leadership
 
 import (
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"time"
 
-	"go.uber.org/zap"
-
 	"quoin.dev/server/config"
 	"quoin.dev/server/internal/consensus/raftnode"
-	"quoin.dev/storage/state/membership"
-)
-
-// A member probes quickly for probingRounds after it has had a reason. Slow disks cause slow requests too, so those are the weaker reason.
-const (
-	probingRounds = 5
-	// suspectMS is how late a link must have been within probingRounds. That is one lost packet, but not a little jitter.
-	suspectMS = 160
-
-	pauseAfterSlowRequest = 100 * time.Millisecond
-	pauseAfterLateProbe   = 50 * time.Millisecond
-	// A reason that has lasted for lastingRounds, such as a lossy network, is not worth that much CPU.
-	lastingRounds      = 2 * recentRounds
-	pauseIfReasonLasts = 250 * time.Millisecond
 )
 
 // busySendBytes is the raft traffic in a round from which a member's own queues may explain that it is late.
@@ -59,16 +42,10 @@ type Monitor struct {
 	news    chan struct{} // capacity 1: a token means that some member has found a probe late
 
 	// Only Run uses these.
-	term           uint64
-	led            int  // rounds of this term since the last attempt to hand over
-	attempts       int  // in this term
-	exposed        bool // an entry was appended in this round, before an attempt
-	dueRounds      int  // in which a handover was due since the last attempt
-	calm, milliCPU int  // as in Report
+	pace           probePace
+	attempts       attempts
+	calm, milliCPU int // as in Report
 	sentBytes      uint64
-	slowRounds     int // for how many more rounds a slow request is a reason to probe
-	// For how many rounds each reason to probe has lasted.
-	slowFor, suspectedFor int
 
 	mu       sync.Mutex // guards the rest; no other lock is taken under it
 	probes   map[uint64]*probes
@@ -161,13 +138,13 @@ func (m *Monitor) Run(d MonitorDeps) {
 			return
 		}
 		leader, term := d.Node.Leader(), d.Node.Term()
-		if term != m.term {
-			m.term, m.led, m.attempts, m.dueRounds = term, 0, 0, 0
+		if term != m.attempts.term {
+			m.attempts = attempts{term: term}
 		}
 		v := m.update(d)
-		d.ProbeEvery(m.probePause(v, leader))
+		d.ProbeEvery(m.pace.pause(v, leader))
 		retry = nil
-		if leader == m.id && !m.handOverIfDue(d, v) {
+		if leader == m.id && !m.attempts.handOverIfDue(d, v) {
 			// A fixed pause could stay in phase with raft's timer, after which all followers briefly count as inactive.
 			retry = time.After(pauseAfterLateProbe + rand.N(pauseAfterLateProbe))
 		}
@@ -175,11 +152,7 @@ func (m *Monitor) Run(d MonitorDeps) {
 }
 
 func (m *Monitor) endRound(d MonitorDeps) {
-	m.led++
-	m.slowFor++
-	m.suspectedFor++
-	m.exposed = false
-	m.slowRounds = max(m.slowRounds-1, 0)
+	m.attempts.endRound()
 	leader, slowest, load, busy := d.Node.Leader(), d.Slowest(), d.Load(), d.Busy()
 	sentBefore := m.sentBytes
 	m.sentBytes = d.SentBytes()
@@ -201,12 +174,11 @@ func (m *Monitor) endRound(d MonitorDeps) {
 	if busy || load.saturated(len(m.probes), busiestPeer) {
 		m.calm = 0
 	}
-	for id, p := range m.probes {
+	for _, p := range m.probes {
 		p.endRound()
-		if id == leader && slowest >= margin+2*p.roundTrip() {
-			m.slowRounds = probingRounds
-		}
 	}
+	toLeader := m.probes[leader]
+	m.pace.endRound(toLeader != nil && slowest >= margin+2*toLeader.roundTrip())
 }
 
 // update renews this member's report and Ailing, and returns what the rule may know now.
@@ -259,70 +231,4 @@ func (m *Monitor) trackOnly(voters map[uint64]bool) {
 			m.probes[id] = new(probes)
 		}
 	}
-}
-
-// probePause returns 0 unless there is a reason to probe quickly.
-func (m *Monitor) probePause(v view, leader uint64) time.Duration {
-	suspected := slices.ContainsFunc(v.voters, func(id uint64) bool { return v.reports[id].suspects() })
-	slow := m.slowRounds > 0
-	if !suspected {
-		m.suspectedFor = 0
-	}
-	if !slow {
-		m.slowFor = 0
-	}
-	switch mayHandOver := len(v.voters) >= 3 && v.reports[leader].Calm > 0; {
-	case !mayHandOver:
-		m.slowFor, m.suspectedFor = 0, 0
-	case suspected && m.suspectedFor <= lastingRounds:
-		return pauseAfterLateProbe
-	case slow && m.slowFor <= lastingRounds:
-		return pauseAfterSlowRequest
-	case suspected || slow:
-		return pauseIfReasonLasts
-	}
-	return 0
-}
-
-// suspects reports whether the sender has lately found a link late enough for all members to look closer.
-func (r Report) suspects() bool {
-	for _, link := range r.Links {
-		if link.lateMS(probingRounds) >= suspectMS {
-			return true
-		}
-	}
-	return false
-}
-
-var explanations = map[raftnode.Reason]string{
-	raftnode.Late:       "a majority finds this member late; check its host for packet loss, CPU throttling and pauses",
-	raftnode.BrokenLink: "this member cannot reach a voter that its successor can; `quoinctl status` names the link",
-}
-
-// handOverIfDue returns false if a handover is due, and a successor may be about to catch up.
-func (m *Monitor) handOverIfDue(d MonitorDeps, v view) bool {
-	// An attempt appends entries and may hold proposals, so each failed one doubles the wait.
-	wait := steadyRounds << min(m.attempts, 8)
-	due := v.judge(m.id, m.led)
-	if due.reason == 0 || m.led < wait || len(v.reports[m.id].Moves) >= maxMoves {
-		return true
-	}
-	if !m.exposed {
-		m.exposed = true
-		m.dueRounds++
-		d.exposeStalls(d.Stopper.Context(), d.Config.Raft.HeartbeatInterval)
-	}
-	target := d.Node.Yield(m.term, due.reason, due.successors)
-	if target == 0 && m.dueRounds <= steadyRounds {
-		return false
-	}
-	m.led, m.dueRounds = 0, 0 // another attempt needs new evidence
-	m.attempts++
-	if target == 0 {
-		d.Logger.Info("keeping leadership because no better member has caught up", zap.Stringer("reason", due.reason))
-		return true
-	}
-	d.Logger.Warn("transferring leadership to a member that can serve the cluster better", zap.Stringer("reason", due.reason),
-		zap.String("detail", explanations[due.reason]), zap.String("transferee-member-id", membership.FormatID(target)))
-	return true
 }
