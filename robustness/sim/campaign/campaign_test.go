@@ -79,7 +79,7 @@ const mutantSeeds = 5000
 
 // epilogues names the epilogue that exposes each of the rarest mutants. Running the other seeds too could take an hour.
 var epilogues = map[string]sim.Epilogue{
-	"defrag-drops-batch": sim.Quiet, "outsider-stops-majority": sim.Fork,
+	"defrag-drops-batch": sim.Quiet, "slow-leader-yields": sim.Quiet, "outsider-stops-majority": sim.Fork,
 	"late-leader-stays": sim.Handover, "equally-late-leader-yields": sim.Handover,
 }
 
