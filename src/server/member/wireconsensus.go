@@ -51,6 +51,7 @@ func newConsensusLayer(b baseLayer, d dataLayer, up *hooks) (consensusLayer, err
 	ids := proposal.NewIDs(d.ID, time.Now())
 	controller := &leadership.Controller{
 		ID: d.ID, Config: b.Config, Logger: b.logger, Stopper: b.stopper, Node: node, Topology: topology, Tracker: b.LeaderTracker,
+		Ailing: handover.Ailing,
 		Append: func(ctx context.Context) error { return up.proposer.AppendNoOp(ctx) },
 	}
 	reads := readindex.New(readindex.Deps{

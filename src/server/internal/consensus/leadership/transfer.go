@@ -12,6 +12,7 @@ import (
 	"quoin.dev/server/config"
 	"quoin.dev/server/errs"
 	"quoin.dev/server/internal/base"
+	"quoin.dev/server/internal/consensus/raftnode"
 	"quoin.dev/storage/state/membership"
 )
 
@@ -49,6 +50,8 @@ type Controller struct {
 	Node     Node
 	Topology Topology
 	Tracker  *Tracker
+	// Ailing is Monitor.Ailing.
+	Ailing func() map[uint64]raftnode.Reason
 	// Append commits an entry that changes nothing.
 	Append func(context.Context) error
 }
@@ -122,8 +125,8 @@ func (c *Controller) exposeStalls(ctx context.Context, timeout time.Duration) {
 	_ = c.Append(ctx)
 }
 
-// successor picks the next leader among the voters that are up and not stalled, or returns 0. It prefers this member, then the longest
-// synced log, then the oldest connection.
+// successor picks the next leader among the voters that are up and not stalled, or returns 0. It prefers this member, then one that
+// would not hand over again, then the longest synced log, then the oldest connection.
 func (c *Controller) successor(ctx context.Context, of uint64) uint64 {
 	voters := c.Topology.Voters()
 	if of != c.ID && slices.Contains(voters, c.ID) && !c.Topology.Stalled(c.ID) {
@@ -137,6 +140,10 @@ func (c *Controller) successor(ctx context.Context, of uint64) uint64 {
 	}
 	if len(candidates) > 2 { // of two, neither can commit without the other
 		c.exposeStalls(ctx, c.Config.Raft.HeartbeatInterval)
+	}
+	ailing := c.Ailing()
+	if well := slices.DeleteFunc(slices.Clone(candidates), func(id uint64) bool { return ailing[id] != 0 }); len(well) > 0 {
+		candidates = well
 	}
 	lags := c.Node.Lags(ctx)
 	return slices.MinFunc(candidates, func(a, b uint64) int {

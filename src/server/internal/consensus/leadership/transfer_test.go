@@ -9,6 +9,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"quoin.dev/server/config"
+	"quoin.dev/server/internal/consensus/raftnode"
 	"quoin.dev/server/internal/data/store"
 	"quoin.dev/storage/state/membership"
 )
@@ -26,22 +27,30 @@ func TestSuccessor(t *testing.T) {
 		voters, of, want uint64
 		stalled          []uint64
 		unnoticed        uint64 // its disk has stalled since the last write
+		late             []uint64
 		lags             map[uint64]uint64
 	}{
 		"the oldest connection":        {voters: 3, of: 1, want: 2},
 		"the longest log":              {voters: 3, of: 1, lags: map[uint64]uint64{2: 5, 3: 1}, want: 3},
+		"not a late member":            {voters: 3, of: 1, late: []uint64{2}, want: 3},
+		"unless all are late":          {voters: 3, of: 1, late: []uint64{2, 3}, want: 2},
 		"not a stalled member":         {voters: 3, of: 1, stalled: []uint64{2}, want: 3},
 		"nobody, if all are stalled":   {voters: 2, of: 1, stalled: []uint64{2}},
 		"not one that stalled in idle": {voters: 5, of: 1, unnoticed: 2, lags: map[uint64]uint64{}, want: 3},
 		"this member":                  {voters: 3, of: 2, want: 1},
 		"unless it is stalled":         {voters: 3, of: 2, stalled: []uint64{1}, want: 3},
 	} {
+		ailing := map[uint64]raftnode.Reason{}
+		for _, id := range test.late {
+			ailing[id] = raftnode.Late
+		}
 		w, cluster := NewWithT(t), membership.New(store.Discard{}, membership.Options{})
 		for id := range test.voters {
 			w.Expect(cluster.Apply(membership.AddChange(membership.Member{ID: id + 1}))).Error().NotTo(HaveOccurred())
 		}
 		c := Controller{
-			ID: 1, Config: config.Default(), Node: lagging{lags: test.lags},
+			Ailing: func() map[uint64]raftnode.Reason { return ailing },
+			ID:     1, Config: config.Default(), Node: lagging{lags: test.lags},
 			Append: func(context.Context) error { test.lags[test.unnoticed]++; return nil },
 			Topology: Topology{
 				ID: 1, Cluster: func() *membership.Cluster { return cluster },
