@@ -43,18 +43,10 @@ assert client.write("/ttl", "x", ttl=100).ttl == 100
 assert client.refresh("/ttl", ttl=200).value == "x"
 
 # Watches, from now and from the past.
-begun = threading.Event()
 seen = []
-
-
-def watch():
-    begun.set()
-    seen.append(client.watch("/watched", index=client.read("/ttl").etcd_index + 1, timeout=60))
-
-
-thread = threading.Thread(target=watch)
+next_index = client.read("/ttl").etcd_index + 1
+thread = threading.Thread(target=lambda: seen.append(client.watch("/watched", index=next_index, timeout=60)))
 thread.start()
-begun.wait()
 first = client.write("/nodes/other", "x").modifiedIndex
 client.write("/watched", "news")
 thread.join()
