@@ -1,6 +1,7 @@
 package member
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"sync/atomic"
 	"testing"
@@ -73,18 +74,81 @@ func TestLateLeaderHandsOver(t *testing.T) {
 	})
 }
 
+// streamsSurvive is how long a member may lack a leader before it cancels the streams that require one.
+const streamsSurvive = 3 * time.Second
+
+// watchLeaders fails the test if one of the members lacks a leader for so long that its clients' streams would end.
+func (c *trio) watchLeaders(t *testing.T, ids ...int) {
+	for _, i := range ids {
+		m := c.members[i]
+		repeat(t, func(int) {
+			if since, _ := m.LeaderTracker.Leaderless(); !since.IsZero() && time.Since(since) >= streamsSurvive {
+				t.Errorf("m%d has had no leader for %v", i, time.Since(since))
+				time.Sleep(soon)
+			}
+			time.Sleep(100 * time.Millisecond)
+		})
+	}
+}
+
+// breakLink cuts the link between the leader and a follower, and waits until the third member leads.
+func breakLink(t *testing.T, after time.Duration) (c *trio, old, cutOff, third int) {
+	c, old = settledTrio(t, nil)
+	cutOff, third = (old+1)%3, (old+2)%3
+	c.watchLeaders(t, old, cutOff)
+	time.Sleep(after)
+	c.network.Cut(c.ports[old].address, c.ports[cutOff].address)
+	t.Cleanup(c.heal)
+	NewWithT(t).Eventually(c.leader, 3200*time.Millisecond).Should(Equal(third))
+	return c, old, cutOff, third
+}
+
 func TestLeaderWithABrokenLinkHandsOverToTheThirdMember(t *testing.T) {
+	for phase := range 5 { // of the rounds and reports
+		runSimulated(t, fmt.Sprint(phase), func(t *testing.T) {
+			w := NewWithT(t)
+			c, _, cutOff, _ := breakLink(t, time.Duration(phase)*210*time.Millisecond)
+			w.Expect(c.members[cutOff].tryPut(t, "key", time.Second)).NotTo(BeZero())
+			time.Sleep(soon)
+			w.Expect(c.handovers(raftnode.BrokenLink)).To(BeEquivalentTo(1))
+		})
+	}
+}
+
+func TestMemberBetweenTheEndsOfABrokenLinkLeadsAgainAfterItsRestart(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		w := NewWithT(t)
+		c, _, _, third := breakLink(t, 0)
+		for range 5 {
+			time.Sleep(settled)
+			c.stop(third)
+			time.Sleep(500 * time.Millisecond)
+			c.start(t, third)
+			NewWithT(t).Expect(c.awaitLeader(t)).To(Equal(third))
+		}
+	})
+}
+
+func TestMoveToAnEndOfABrokenLinkIsUndoneAtOnce(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c, _, cutOff, third := breakLink(t, 0)
+		time.Sleep(settled)
+		noError(t, c.members[third].Leadership.Move(t.Context(), c.members[cutOff].ID))
+		NewWithT(t).Eventually(c.leader, streamsSurvive).Should(Equal(third))
+	})
+}
+
+func TestEndOfABrokenLinkLeadsIfTheThirdMemberCannot(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		c, old := settledTrio(t, nil)
 		cutOff, third := (old+1)%3, (old+2)%3
 		c.network.Cut(c.ports[old].address, c.ports[cutOff].address)
-		time.Sleep(9 * time.Second)
-		w.Expect(c.leader()).To(Equal(third))
-		w.Expect(c.members[cutOff].tryPut(t, "key", time.Second)).NotTo(BeZero())
-		time.Sleep(time.Minute)
-		w.Expect(c.handovers(raftnode.BrokenLink)).To(BeEquivalentTo(1))
-		c.heal()
+		t.Cleanup(c.heal)
+		time.Sleep(2 * settled)
+		c.stop(third)
+		c.cfgs[third].Features = config.Features{config.FeatureLeaderHandover: false} // so that nothing resets the next line
+		c.launch(t, third)
+		c.members[third].Node.SetDeferring(true)
+		NewWithT(t).Eventually(c.members[third].Node.Leader, soon).Should(BeElementOf(c.members[old].ID, c.members[cutOff].ID))
 	})
 }
 
@@ -113,6 +177,13 @@ func TestLeaderStays(t *testing.T) {
 	}
 }
 
+// healLater ends a follower's isolation. As with TCP's backoff, the link to the leader may need longer, if the outage was long.
+func (c *trio) healLater(leader, follower int, outage time.Duration) {
+	c.network.Heal(c.ports[follower].address, c.ports[3-leader-follower].address)
+	time.Sleep(min(outage/2, 3*time.Second))
+	c.heal()
+}
+
 // The members' rounds and reports have different phases, so the others notice the loss at different times.
 func TestLeaderStaysWheneverAFollowerVanishes(t *testing.T) {
 	simulate(t, func(t *testing.T) {
@@ -125,9 +196,10 @@ func TestLeaderStaysWheneverAFollowerVanishes(t *testing.T) {
 		leader := c.awaitLeader(t)
 		term := c.members[leader].Node.Term()
 		for attempt := range 20 {
-			c.eachLink((leader+1+attempt%2)%3, c.network.Cut)
-			time.Sleep(settled)
-			c.heal()
+			follower, outage := (leader+1+attempt%2)%3, time.Duration(attempt+1)*400*time.Millisecond
+			c.eachLink(follower, c.network.Cut)
+			time.Sleep(outage)
+			c.healLater(leader, follower, outage)
 			time.Sleep(settled + 70*time.Millisecond)
 		}
 		NewWithT(t).Expect(c.members[leader].Node.Term()).To(Equal(term))

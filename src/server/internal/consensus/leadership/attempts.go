@@ -30,7 +30,8 @@ func (a *attempts) endRound() {
 // handOverIfDue returns false if a handover is due, and a successor may be about to catch up.
 func (a *attempts) handOverIfDue(d MonitorDeps, v view) bool {
 	due := v.judge(d.ID, a.rounds)
-	if due.reason == 0 || a.rounds < steadyRounds<<min(a.made, 8) || len(v.reports[d.ID].Moves) >= maxMoves {
+	wait := steadyRounds<<min(a.made, 8) - steadyRounds
+	if due.reason == 0 || a.rounds < wait || len(v.reports[d.ID].Moves) >= maxMoves {
 		return true
 	}
 	if !a.appended {

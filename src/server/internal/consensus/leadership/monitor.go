@@ -1,6 +1,7 @@
 package leadership
 
 import (
+	"maps"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -20,6 +21,8 @@ type MonitorDeps struct {
 		Term() uint64
 		Yield(term uint64, reason raftnode.Reason, candidates []uint64) uint64
 		LastHandover() uint64
+		Silence(follower uint64) time.Duration
+		SetDeferring(bool)
 	}
 	// ProbeEvery is that of peer.Transport.
 	ProbeEvery func(time.Duration)
@@ -39,26 +42,21 @@ type MonitorDeps struct {
 type Monitor struct {
 	id      uint64
 	enabled bool
-	news    chan struct{} // capacity 1: a token means that some member has found a probe late
+	news    chan struct{} // capacity 1: a token means that some member has found a probe late, or a report is overdue
 
 	// Only Run uses these.
 	pace           probePace
 	attempts       attempts
+	deference      deference
 	calm, milliCPU int // as in Report
 	sentBytes      uint64
 
 	mu       sync.Mutex // guards the rest; no other lock is taken under it
 	probes   map[uint64]*probes
-	received map[uint64]received
+	contacts map[uint64]*contact // for the same peers
 	moves    moves
 	own      Report
 	ailing   map[uint64]raftnode.Reason
-}
-
-// received is a peer's last report.
-type received struct {
-	Report
-	at time.Time
 }
 
 // NewMonitor returns a Monitor that accepts probes and reports. The caller must start Run.
@@ -68,7 +66,7 @@ func NewMonitor(id uint64, cfg *config.Config) *Monitor {
 		enabled:  cfg.Features.Enabled(config.FeatureLeaderHandover),
 		news:     make(chan struct{}, 1),
 		probes:   map[uint64]*probes{},
-		received: map[uint64]received{},
+		contacts: map[uint64]*contact{},
 		moves:    moves{},
 	}
 }
@@ -89,11 +87,21 @@ func (m *Monitor) announce() {
 	}
 }
 
-// Report returns this member's report. The caller must not change it.
+// Report returns this member's report.
 func (m *Monitor) Report() Report {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.own
+	return m.report(time.Now())
+}
+
+// report adds the present age of the peers' reports to m.own. m.mu is held.
+func (m *Monitor) report(now time.Time) Report {
+	r := m.own
+	r.Links = maps.Clone(r.Links)
+	for id, link := range r.Links {
+		r.Links[id] = m.contacts[id].describe(link, now)
+	}
+	return r
 }
 
 // Receive takes a peer's report. That of an older release, or of a member with the gate off, is empty.
@@ -104,13 +112,25 @@ func (m *Monitor) Receive(from uint64, r Report) {
 	if m.probes[from] == nil {
 		return
 	}
-	m.received[from] = received{r, now}
-	if r.suspects() {
+	m.contacts[from].receive(r, now, m.probes[from].roundTrip())
+	if r.suspects() || len(m.overdue(now)) > 0 {
 		m.announce()
 	}
 	for term, minutes := range r.Moves {
 		m.moves.add(term, now.Add(-time.Duration(minutes)*time.Minute))
 	}
+}
+
+// overdue returns how long each peer has sent no report, for those that have done so before and are neither heard lately nor Silent yet.
+// m.mu is held.
+func (m *Monitor) overdue(now time.Time) map[uint64]time.Duration {
+	ages := map[uint64]time.Duration{}
+	for id, c := range m.contacts {
+		if age := now.Sub(c.at); c.heard && age >= missedAfter && age < silentRounds*round {
+			ages[id] = age
+		}
+	}
+	return ages
 }
 
 // Ailing returns the voters that should not lead, each with the reason. The caller must not change the result.
@@ -120,7 +140,7 @@ func (m *Monitor) Ailing() map[uint64]raftnode.Reason {
 	return m.ailing
 }
 
-// Run applies the rule after each round, and after news of a late probe, until the member stops. It returns at once if the gate is off.
+// Run applies the rule after each round, and after news, until the member stops. It returns at once if the gate is off.
 func (m *Monitor) Run(d MonitorDeps) {
 	if !m.enabled {
 		return
@@ -143,12 +163,24 @@ func (m *Monitor) Run(d MonitorDeps) {
 		}
 		v := m.update(d)
 		d.ProbeEvery(m.pace.pause(v, leader))
+		d.Node.SetDeferring(m.deference.update(d, v, m.Ailing()[m.id]))
 		retry = nil
-		if leader == m.id && !m.attempts.handOverIfDue(d, v) {
+		if leader == m.id && !m.attempts.handOverIfDue(d, m.withUnresponsive(d, v)) {
 			// A fixed pause could stay in phase with raft's timer, after which all followers briefly count as inactive.
 			retry = time.After(pauseAfterLateProbe + rand.N(pauseAfterLateProbe))
 		}
 	}
+}
+
+// withUnresponsive adds what only a leader knows.
+func (m *Monitor) withUnresponsive(d MonitorDeps, v view) view {
+	m.mu.Lock()
+	v.self, v.unresponsive = m.id, m.overdue(time.Now())
+	m.mu.Unlock()
+	for id, age := range v.unresponsive {
+		v.unresponsive[id] = min(age, d.Node.Silence(id))
+	}
+	return v
 }
 
 func (m *Monitor) endRound(d MonitorDeps) {
@@ -165,9 +197,9 @@ func (m *Monitor) endRound(d MonitorDeps) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	busiestPeer := 0
-	for _, r := range m.received {
-		if time.Since(r.at) < silentRounds*round {
-			busiestPeer = max(busiestPeer, r.MilliCPU)
+	for _, c := range m.contacts {
+		if time.Since(c.at) < silentRounds*round {
+			busiestPeer = max(busiestPeer, c.report.MilliCPU)
 		}
 	}
 	m.calm = min(m.calm+1, recentRounds)
@@ -185,7 +217,7 @@ func (m *Monitor) endRound(d MonitorDeps) {
 func (m *Monitor) update(d MonitorDeps) view {
 	now, handedOver := time.Now(), d.Node.LastHandover()
 	own := Report{Fit: d.Fit(), Calm: m.calm, MilliCPU: m.milliCPU, Links: map[uint64]Link{}}
-	v := view{voters: d.Topology.Voters(), reports: map[uint64]Report{}}
+	v := view{voters: d.Topology.Voters(), reports: map[uint64]Report{}, ages: map[uint64]time.Duration{}}
 	connected := map[uint64]bool{}
 	for _, id := range v.voters {
 		if id != m.id {
@@ -197,11 +229,12 @@ func (m *Monitor) update(d MonitorDeps) view {
 	defer m.mu.Unlock()
 	m.trackOnly(connected)
 	for id, p := range m.probes {
-		link, age := p.link(), now.Sub(m.received[id].at)
-		link.Connected, link.Heard, link.Silent = connected[id], age < freshRounds*round, age >= silentRounds*round
+		c := m.contacts[id]
+		link := c.describe(p.link(), now)
+		link.Connected = connected[id]
 		own.Links[id] = link
-		if link.Heard {
-			v.reports[id] = m.received[id].Report
+		if c.fresh(now) {
+			v.reports[id], v.ages[id] = c.report, now.Sub(c.at)
 		}
 	}
 	if handedOver != 0 {
@@ -223,12 +256,12 @@ func (m *Monitor) trackOnly(voters map[uint64]bool) {
 	for id := range m.probes {
 		if _, ok := voters[id]; !ok {
 			delete(m.probes, id)
-			delete(m.received, id)
+			delete(m.contacts, id)
 		}
 	}
 	for id := range voters {
 		if m.probes[id] == nil {
-			m.probes[id] = new(probes)
+			m.probes[id], m.contacts[id] = new(probes), &contact{at: time.Now()}
 		}
 	}
 }

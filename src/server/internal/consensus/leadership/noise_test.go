@@ -33,7 +33,7 @@ func (m *lossModel) round(loss func(id uint64) float64) bool {
 			if p := m.probes[[2]uint64{from, to}]; p != nil {
 				m.probe(p, loss(from)+loss(to))
 				link := p.link()
-				link.Connected, link.Heard = true, true
+				link.Connected = true
 				m.view.reports[from].Links[to] = link
 			}
 		}

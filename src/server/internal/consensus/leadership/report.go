@@ -1,6 +1,6 @@
 package leadership
 
-// Report is what a member tells its peers every second, so that each has the same picture of all links. It does not change while
+// Report is what a member tells its peers every second, so that each has the same picture of all links. It keeps its length while
 // all is well.
 type Report struct {
 	// Fit means that the member could take over as the leader.
@@ -19,9 +19,11 @@ type Report struct {
 type Link struct {
 	// Connected means that the raft streams have been up for steadyRounds.
 	Connected bool `json:"connected,omitempty"`
-	// Heard means that a report has arrived within freshRounds, and Silent that none has for silentRounds. An etcd member sends none.
-	Heard  bool `json:"heard,omitempty"`
+	// Silent means that no report has arrived for silentRounds. An etcd member sends none.
 	Silent bool `json:"silent,omitempty"`
+	// Quiet is the age of the last report in quietSteps, rounded up. It is irregular unless reports have come without a long gap for
+	// steadyRounds.
+	Quiet int `json:"quiet"`
 	// RoundTripMS is the shortest recent round trip of a probe, rounded up. It is 0 until a probe has succeeded.
 	RoundTripMS int `json:"rtt,omitempty"`
 	// LateMS is the time by which probes were late in each of recentRounds, from the current one back. It is empty if none was.

@@ -24,10 +24,15 @@ const (
 	rememberedRounds = 300
 	steadyRounds     = 4
 
-	// A report describes its sender for freshRounds. Another member may say for one more round that it has heard that sender, and that
+	// A report describes its sender for freshRounds. Another member may say for about as long that it hears that sender, and that
 	// report is fresh in turn. silentRounds exceeds the sum, so a member that has exited never counts as both silent and heard.
 	freshRounds  = 2
 	silentRounds = 2*freshRounds + 2
+
+	// A leader misses a follower after missedAfter. TCP has by then recovered from any outage that is too short to make reports irregular.
+	missedAfter = 1600 * time.Millisecond
+	// Another member must have heard that follower outlivedBy later, which leaves time for its report to travel.
+	outlivedBy = 800 * time.Millisecond
 
 	// minLateProbes is the least number of probes that show a member to be late: each counts for at most that part of a round.
 	minLateProbes = 3
@@ -38,7 +43,12 @@ const (
 // view is all that the rule knows.
 type view struct {
 	voters  []uint64
-	reports map[uint64]Report // the fresh ones, this member's included
+	reports map[uint64]Report        // the fresh ones, this member's included
+	ages    map[uint64]time.Duration // of those reports
+
+	// If this member leads, unresponsive says for how long it has had neither a raft response nor a report from some followers.
+	self         uint64
+	unresponsive map[uint64]time.Duration
 }
 
 // verdict says why another voter would be a better leader, and which. It is zero if none would.
@@ -50,13 +60,13 @@ type verdict struct {
 // judge decides whether a member should hand over, if it has led for the last rounds. That needs a successor which is fit, reaches every
 // voter that the member reaches, and is no farther from a quorum. It must also mend something:
 //
-//   - It reaches a voter that the member does not, and nobody finds it late.
+//   - It reaches a voter that the member does not, and no voter finds it late.
 //   - A majority finds the member late, and the successor's own links to a majority are far better.
 //
 // Only the comparison counts. If all members are slow or lossy, or only a follower is, no successor is better.
 func (v view) judge(id uint64, rounds int) verdict {
 	own, known := v.reports[id]
-	if !known || rounds < steadyRounds {
+	if !known || rounds == 0 {
 		return verdict{}
 	}
 	var reach, punctual []uint64
@@ -67,7 +77,7 @@ func (v view) judge(id uint64, rounds int) verdict {
 		if v.reachesMore(candidate, id) && v.witnesses(candidate, recentRounds, 0) == 0 {
 			reach = append(reach, candidate)
 		}
-		if v.witnesses(id, min(rounds, own.Calm), v.noiseMS(candidate, id)) >= v.quorum() {
+		if rounds >= steadyRounds && v.witnesses(id, min(rounds, own.Calm), v.noiseMS(candidate, id)) >= v.quorum() {
 			punctual = append(punctual, candidate)
 		}
 	}
@@ -98,8 +108,18 @@ func (v view) canReplace(candidate, leader uint64) bool {
 func (v view) reachesMore(candidate, leader uint64) bool {
 	return slices.ContainsFunc(v.voters, func(id uint64) bool {
 		lost, kept := v.reports[leader].Links[id], v.reports[candidate].Links[id]
-		return id != leader && !lost.Connected && lost.Silent && kept.Connected && kept.Heard
+		steady, longLost := kept.Connected && kept.Quiet < irregular, !lost.Connected && lost.Silent
+		return id != leader && steady && (longLost || v.justLost(candidate, leader, id))
 	})
+}
+
+// justLost reports whether a leader misses a follower that candidate has heard all along. Only the leader can tell that so soon. A busy one
+// cannot, since its messages may be queued.
+func (v view) justLost(candidate, leader, follower uint64) bool {
+	missed, quiet := v.unresponsive[follower], v.reports[candidate].Links[follower].Quiet
+	heardAgo := time.Duration(quiet)*quietStep + v.ages[candidate]
+	stillHeard := heardAgo+outlivedBy <= missed
+	return leader == v.self && v.reports[leader].Calm > 0 && missed >= missedAfter && stillHeard
 }
 
 // witnesses counts the voters that have found a member late in the last rounds, by more than the noise can explain.

@@ -6,13 +6,14 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"quoin.dev/server/internal/base/transcript"
 )
 
 // healthyView returns voters 1 to count, a millisecond apart.
 func healthyView(count int) view {
-	v := view{reports: map[uint64]Report{}}
+	v := view{reports: map[uint64]Report{}, ages: map[uint64]time.Duration{}, self: 1, unresponsive: map[uint64]time.Duration{}}
 	for id := range uint64(count) {
 		v.voters = append(v.voters, id+1)
 	}
@@ -20,7 +21,7 @@ func healthyView(count int) view {
 		r := Report{Fit: true, Calm: recentRounds, Links: map[uint64]Link{}}
 		for _, to := range v.voters {
 			if to != from {
-				r.Links[to] = Link{Connected: true, Heard: true, RoundTripMS: 1}
+				r.Links[to] = Link{Connected: true, RoundTripMS: 1}
 			}
 		}
 		v.reports[from] = r
@@ -31,8 +32,8 @@ func healthyView(count int) view {
 // TestRule judges member 1, the leader. The first line of a case is "voters=N", and each other one changes a healthy cluster:
 //
 //	led=N           the leader's rounds in office
-//	2 unfit         a member: unfit, calm=N, or silent if it has no fresh report
-//	2>1 late=300x4  how 2 sees 1: late=MSxROUNDS, earlier=MS, rtt=MS, down, just-down, reconnected, unheard
+//	2 unfit         a member: unfit, calm=N, unresponsive=MS, report-age=MS, or silent if it has no fresh report
+//	2>1 late=300x4  how 2 sees 1: late=MSxROUNDS, earlier=MS, rtt=MS, quiet=STEPS, down, just-down, reconnected, unheard
 //	2-1 down        the same in both directions; * stands for each member
 func TestRule(t *testing.T) {
 	transcript.Run(t, "testdata/rule", func(t *testing.T, input string) string {
@@ -74,6 +75,10 @@ func changeMember(t *testing.T, v view, id uint64, change string) {
 		r.Fit = false
 	case "calm":
 		r.Calm = number(t, value)
+	case "unresponsive":
+		v.unresponsive[id] = time.Duration(number(t, value)) * time.Millisecond
+	case "report-age":
+		v.ages[id] = time.Duration(number(t, value)) * time.Millisecond
 	case "silent":
 		delete(v.reports, id)
 		return
@@ -102,16 +107,18 @@ func changedLink(t *testing.T, link Link, change string) Link {
 		link.LateMS = slices.Repeat([]int{number(t, ms)}, number(t, rounds))
 	case "earlier":
 		link.EarlierMS = number(t, value)
+	case "quiet":
+		link.Quiet = number(t, value)
 	case "rtt":
 		link.RoundTripMS = number(t, value)
 	case "down":
-		link.Connected, link.Heard, link.Silent = false, false, true
+		link.Connected, link.Quiet, link.Silent = false, irregular, true
 	case "reconnected":
 		link.Connected = false
 	case "just-down":
-		link.Connected, link.Heard = false, false
+		link.Connected, link.Quiet = false, irregular
 	case "unheard":
-		link.Heard = false
+		link.Quiet = irregular
 	default:
 		t.Fatalf("unknown change %q", change)
 	}

@@ -27,13 +27,14 @@ func TestSuccessor(t *testing.T) {
 		voters, of, want uint64
 		stalled          []uint64
 		unnoticed        uint64 // its disk has stalled since the last write
-		late             []uint64
+		late, cutOff     []uint64
 		lags             map[uint64]uint64
 	}{
 		"the oldest connection":        {voters: 3, of: 1, want: 2},
 		"the longest log":              {voters: 3, of: 1, lags: map[uint64]uint64{2: 5, 3: 1}, want: 3},
 		"not a late member":            {voters: 3, of: 1, late: []uint64{2}, want: 3},
 		"unless all are late":          {voters: 3, of: 1, late: []uint64{2, 3}, want: 2},
+		"no end of a broken link":      {voters: 3, of: 1, cutOff: []uint64{2, 3}},
 		"not a stalled member":         {voters: 3, of: 1, stalled: []uint64{2}, want: 3},
 		"nobody, if all are stalled":   {voters: 2, of: 1, stalled: []uint64{2}},
 		"not one that stalled in idle": {voters: 5, of: 1, unnoticed: 2, lags: map[uint64]uint64{}, want: 3},
@@ -43,6 +44,9 @@ func TestSuccessor(t *testing.T) {
 		ailing := map[uint64]raftnode.Reason{}
 		for _, id := range test.late {
 			ailing[id] = raftnode.Late
+		}
+		for _, id := range test.cutOff {
+			ailing[id] = raftnode.BrokenLink
 		}
 		w, cluster := NewWithT(t), membership.New(store.Discard{}, membership.Options{})
 		for id := range test.voters {

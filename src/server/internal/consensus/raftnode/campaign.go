@@ -106,3 +106,11 @@ func (c *core) tick() {
 	}
 	c.raw.Tick()
 }
+
+// SetDeferring sets whether this node leaves elections to the others. It still votes, and accepts a transfer. Without pre-vote it has no effect.
+func (n *Node) SetDeferring(deferring bool) { n.deferring.Store(deferring) }
+
+// withholds reports whether to drop an outgoing message. To raft, a deferring node is one whose pre-vote requests are lost.
+func (c *core) withholds(m *raftpb.Message) bool {
+	return m.GetType() == raftpb.MsgPreVote && c.deferring.Load()
+}

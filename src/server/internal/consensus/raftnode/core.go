@@ -17,9 +17,11 @@ type core struct {
 	raw *raft.RawNode
 
 	// Time, in ticks.
-	ticks       int  // since the start
-	starting    bool // the first election timeout has not passed yet
-	silentTicks int  // since the leader's last message
+	ticks       int            // since the start
+	starting    bool           // the first election timeout has not passed yet
+	silentTicks int            // since the leader's last message
+	termBegan   int            // when the leader or the term last changed
+	respondedAt map[uint64]int // when each follower last responded to a heartbeat of this leader
 
 	// Proposals.
 	held      []Proposal // those that raft could not accept yet, in order; each is reserved in the inbox
@@ -53,12 +55,13 @@ type core struct {
 
 func newCore(n *Node, raw *raft.RawNode) (*core, error) {
 	c := &core{
-		Node:     n,
-		raw:      raw,
-		starting: true,
-		windows:  windows{limitBytes: n.cfg.Limits.WindowBytes, lifeTicks: n.cfg.ElectionTicks},
-		feeds:    map[uint64]*feed{},
-		barrier:  commitBarrier{id: n.cfg.ID},
+		Node:        n,
+		raw:         raw,
+		starting:    true,
+		windows:     windows{limitBytes: n.cfg.Limits.WindowBytes, lifeTicks: n.cfg.ElectionTicks},
+		respondedAt: map[uint64]int{},
+		feeds:       map[uint64]*feed{},
+		barrier:     commitBarrier{id: n.cfg.ID},
 	}
 	return c, c.trackInitialLog()
 }
@@ -125,6 +128,7 @@ func (c *core) handle(b *batch) (arrivedBytes int64) {
 		}
 		c.noteApplied(m)
 		c.noteLeaderMessage(m)
+		c.noteResponse(m)
 		c.noteReceipt(m)
 		c.notePreVote(m)
 	}
@@ -159,7 +163,7 @@ func (c *core) dispatch(rd raft.Ready) {
 		case raft.LocalApplyThread:
 			c.applies.push(applyWork{message: m, after: c.barrier.synced})
 		default:
-			if c.feedReplaces(m) {
+			if c.feedReplaces(m) || c.withholds(m) {
 				continue
 			}
 			if m.GetType() == raftpb.MsgSnap {
@@ -245,6 +249,8 @@ func (c *core) publishStatus() {
 		c.blocked, c.refusedAt, c.silentTicks = false, nil, 0
 		c.windows.reset()
 		clear(c.feeds)
+		clear(c.respondedAt)
+		c.termBegan = c.ticks
 		c.cfg.LeaderChanged(lead, term)
 	}
 	if termChanged || leadChanged || c.awaitingTermCommit {

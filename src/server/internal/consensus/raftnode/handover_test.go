@@ -94,3 +94,29 @@ func TestOperatorsTransferAfterAYieldIsNeitherAbortedNorCounted(t *testing.T) {
 		s.w.Expect(s.LastHandover()).To(BeZero())
 	})
 }
+
+func TestSilenceOfAFollowerCountsFromItsLastResponse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newEstablishedLeader(t)
+		for range 8 {
+			s.sleep(tick)
+			s.receive(raftpb.MsgHeartbeatResp, 2, 2, &raftpb.Message{})
+		}
+		s.w.Expect(s.Silence(2)).To(BeZero())
+		s.w.Expect(s.Silence(3)).To(Equal(6 * tick))
+	})
+}
+
+func TestDeferringNodeVotesButDoesNotCampaign(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newFollower(t)
+		s.SetDeferring(true)
+		s.sleep(5 * s.electionTimeout())
+		s.w.Expect(s.sentTo(3)).To(BeEmpty())
+		s.receive(raftpb.MsgPreVote, 3, 2, &raftpb.Message{Index: new(uint64(bareIndex)), LogTerm: new(uint64(1))})
+		s.w.Expect(s.sentTo(3)).To(HaveLen(1))
+		s.SetDeferring(false)
+		s.sleep(2 * s.electionTimeout())
+		s.w.Expect(s.sentTo(3)).NotTo(BeEmpty())
+	})
+}

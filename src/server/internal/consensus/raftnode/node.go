@@ -86,7 +86,8 @@ type Node struct {
 	awaitingDisk meter.StallWatch // times its waits for the WAL
 
 	// Set by the caller.
-	unfit atomic.Bool // this member should not lead
+	unfit     atomic.Bool // this member should not lead
+	deferring atomic.Bool // it leaves elections to the others
 }
 
 // New returns a node that is idle until Run, so that the caller can store it before any callback runs. It returns an error if the

@@ -1,6 +1,8 @@
 package raftnode
 
 import (
+	"time"
+
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 )
@@ -39,3 +41,19 @@ func (c *core) noteLeaderMessage(m *raftpb.Message) {
 }
 
 func (c *core) suspectsLeader() bool { return c.silentTicks >= suspectTicks }
+
+// noteResponse records that a follower has responded to a heartbeat.
+func (c *core) noteResponse(m *raftpb.Message) {
+	if m.GetType() == raftpb.MsgHeartbeatResp && c.leader.Load() == c.cfg.ID {
+		c.respondedAt[m.GetFrom()] = c.ticks
+	}
+}
+
+// Silence returns for how long a follower has certainly not responded to this leader. A pause of this node does not count.
+func (n *Node) Silence(follower uint64) time.Duration {
+	return call(n, func(c *core) time.Duration {
+		const unsure = 2 // the tick of its last response, and the heartbeat that is in flight
+		ticks := c.ticks - max(c.respondedAt[follower], c.termBegan) - unsure
+		return time.Duration(max(ticks, 0)) * c.cfg.TickInterval
+	})
+}
