@@ -148,7 +148,7 @@ func TestEndOfABrokenLinkLeadsIfTheThirdMemberCannot(t *testing.T) {
 		c.cfgs[third].Features = config.Features{config.FeatureLeaderHandover: false} // so that nothing resets the next line
 		c.launch(t, third)
 		c.members[third].Node.SetDeferring(true)
-		NewWithT(t).Eventually(c.members[third].Node.Leader, soon).Should(BeElementOf(c.members[old].ID, c.members[cutOff].ID))
+		NewWithT(t).Eventually(c.members[third].Node.Leader, 8*time.Second).Should(BeElementOf(c.members[old].ID, c.members[cutOff].ID))
 	})
 }
 

@@ -12,8 +12,8 @@ var explanations = map[raftnode.Reason]string{
 	raftnode.BrokenLink: "this member cannot reach a voter that its successor can; `quoinctl status` names the link",
 }
 
-// attempts paces a leader's attempts to hand over in one term. Each appends entries and may hold proposals, so each failed one doubles
-// the wait.
+// attempts paces a leader's attempts to hand over in one term. Each appends entries and may hold proposals, so each failed one more than
+// doubles the wait.
 type attempts struct {
 	term      uint64
 	made      int

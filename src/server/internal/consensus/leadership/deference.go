@@ -3,29 +3,37 @@ package leadership
 import (
 	"slices"
 	"time"
-
-	"quoin.dev/server/internal/consensus/raftnode"
 )
 
 // deferredElections is for how many election timeouts a member leaves an election to the others, once they could hold one.
 const deferredElections = 2
 
-// deference keeps a member with a broken link from being elected while another could be. It would cut off the other end, until the
-// member between them is steady enough to take over. So the knowledge must outlast a restart of that member.
+// deference keeps an end of a broken link from being elected when the member between the ends returns. It would cut off the other end,
+// until that member is steady enough to take over.
 type deference struct {
-	lost []uint64 // the voters that this member did not reach while another did
+	lost []uint64 // the voters that this member does not reach, although another did when it was last heard
 }
 
-// update reports whether the member should leave elections to the others.
-func (f *deference) update(d MonitorDeps, v view, own raftnode.Reason) bool {
-	links := v.reports[d.ID].Links
-	if own == raftnode.BrokenLink {
-		f.lost = slices.Clone(v.voters)
-	}
-	f.lost = slices.DeleteFunc(f.lost, func(id uint64) bool { return !links[id].Silent })
+// update reports whether member self has a broken link, and no voter to spare for a quorum. With one to spare, an election is not worth
+// delaying: the others stay up, and one of them can take over at once.
+func (f *deference) update(v view, self uint64, connected int) bool {
+	f.lost = slices.DeleteFunc(slices.Clone(v.voters), func(id uint64) bool {
+		reachedByPeer, lostByPeer := false, false
+		for peer, r := range v.reports {
+			if peer != self {
+				reachedByPeer = reachedByPeer || r.Links[id].steady()
+				lostByPeer = lostByPeer || r.Links[id].Silent
+			}
+		}
+		stillLost := slices.Contains(f.lost, id) && !lostByPeer
+		return !v.reports[self].Links[id].Silent || (!reachedByPeer && !stillLost)
+	})
+	return len(f.lost) > 0 && connected <= v.quorum()
+}
 
-	since := time.Now().Add(-deferredElections * d.Config.Raft.ElectionTimeout)
-	leaderless, _ := d.Tracker.Leaderless()
-	othersFailed := !leaderless.IsZero() && leaderless.Before(since) && d.Topology.QuorumConnected(since)
-	return len(f.lost) > 0 && !othersFailed
+// othersFailed reports whether a quorum has been connected for deferredElections without electing a leader.
+func (c *Controller) othersFailed() bool {
+	since := time.Now().Add(-deferredElections * c.Config.Raft.ElectionTimeout)
+	leaderless, _ := c.Tracker.Leaderless()
+	return !leaderless.IsZero() && leaderless.Before(since) && c.Topology.QuorumConnected(since)
 }

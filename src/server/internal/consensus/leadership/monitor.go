@@ -163,7 +163,8 @@ func (m *Monitor) Run(d MonitorDeps) {
 		}
 		v := m.update(d)
 		d.ProbeEvery(m.pace.pause(v, leader))
-		d.Node.SetDeferring(m.deference.update(d, v, m.Ailing()[m.id]))
+		connected := len(d.Topology.connected(v.voters))
+		d.Node.SetDeferring(m.deference.update(v, m.id, connected) && !d.othersFailed())
 		retry = nil
 		if leader == m.id && !m.attempts.handOverIfDue(d, m.withUnresponsive(d, v)) {
 			// A fixed pause could stay in phase with raft's timer, after which all followers briefly count as inactive.

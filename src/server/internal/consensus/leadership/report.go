@@ -40,3 +40,6 @@ func (l Link) lateMS(rounds int) (sum int) {
 	}
 	return sum
 }
+
+// steady reports whether the streams and the reports have been uninterrupted for steadyRounds.
+func (l Link) steady() bool { return l.Connected && l.Quiet < irregular }

@@ -29,7 +29,8 @@ const (
 	freshRounds  = 2
 	silentRounds = 2*freshRounds + 2
 
-	// A leader misses a follower after missedAfter. TCP has by then recovered from any outage that is too short to make reports irregular.
+	// A leader misses a follower after missedAfter and three round trips. TCP has by then recovered from an outage that is too short to
+	// make reports irregular.
 	missedAfter = 1600 * time.Millisecond
 	// Another member must have heard that follower outlivedBy later, which leaves time for its report to travel.
 	outlivedBy = 800 * time.Millisecond
@@ -96,8 +97,10 @@ func (v view) quorum() int { return len(v.voters)/2 + 1 }
 func (v view) canReplace(candidate, leader uint64) bool {
 	r := v.reports[candidate]
 	for _, id := range v.voters {
-		needed := id == leader || v.reports[leader].Links[id].Connected
-		if id != candidate && needed && !r.Links[id].Connected {
+		has, would := v.reports[leader].Links[id], r.Links[id]
+		disconnected := (id == leader || has.Connected) && !would.Connected
+		losing := has.steady() && !would.steady() // streams take seconds to time out
+		if id != candidate && (disconnected || losing) {
 			return false
 		}
 	}
@@ -108,18 +111,17 @@ func (v view) canReplace(candidate, leader uint64) bool {
 func (v view) reachesMore(candidate, leader uint64) bool {
 	return slices.ContainsFunc(v.voters, func(id uint64) bool {
 		lost, kept := v.reports[leader].Links[id], v.reports[candidate].Links[id]
-		steady, longLost := kept.Connected && kept.Quiet < irregular, !lost.Connected && lost.Silent
-		return id != leader && steady && (longLost || v.justLost(candidate, leader, id))
+		longLost := !lost.Connected && lost.Silent
+		return id != leader && kept.steady() && (longLost || v.justLost(candidate, leader, id))
 	})
 }
 
-// justLost reports whether a leader misses a follower that candidate has heard all along. Only the leader can tell that so soon. A busy one
-// cannot, since its messages may be queued.
+// justLost reports whether a leader misses a follower that candidate has heard since. Only the leader can tell that so soon.
 func (v view) justLost(candidate, leader, follower uint64) bool {
-	missed, quiet := v.unresponsive[follower], v.reports[candidate].Links[follower].Quiet
-	heardAgo := time.Duration(quiet)*quietStep + v.ages[candidate]
-	stillHeard := heardAgo+outlivedBy <= missed
-	return leader == v.self && v.reports[leader].Calm > 0 && missed >= missedAfter && stillHeard
+	missed := v.unresponsive[follower]
+	retransmissions := 3 * time.Duration(v.reports[leader].Links[follower].RoundTripMS) * time.Millisecond
+	heardAgo := time.Duration(v.reports[candidate].Links[follower].Quiet)*quietStep + v.ages[candidate]
+	return leader == v.self && missed >= missedAfter+retransmissions && heardAgo+outlivedBy <= missed
 }
 
 // witnesses counts the voters that have found a member late in the last rounds, by more than the noise can explain.

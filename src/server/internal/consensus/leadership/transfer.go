@@ -125,8 +125,8 @@ func (c *Controller) exposeStalls(ctx context.Context, timeout time.Duration) {
 	_ = c.Append(ctx)
 }
 
-// successor picks the next leader among the voters that are up, not stalled and have no broken link, or returns 0. It prefers this member,
-// then one that is not late, then the longest synced log, then the oldest connection.
+// successor picks the next leader among the voters that are up and not stalled, or returns 0. It prefers this member, then one that
+// would not hand over again, then the longest synced log, then the oldest connection.
 func (c *Controller) successor(ctx context.Context, of uint64) uint64 {
 	voters := c.Topology.Voters()
 	if of != c.ID && slices.Contains(voters, c.ID) && !c.Topology.Stalled(c.ID) {
@@ -134,8 +134,12 @@ func (c *Controller) successor(ctx context.Context, of uint64) uint64 {
 	}
 	ailing := c.Ailing()
 	candidates := slices.DeleteFunc(voters, func(id uint64) bool {
-		return id == of || c.Topology.ActiveSince(id).IsZero() || c.Topology.Stalled(id) || ailing[id] == raftnode.BrokenLink
+		return id == of || c.Topology.ActiveSince(id).IsZero() || c.Topology.Stalled(id)
 	})
+	// Unless there is a voter to spare, an end of a broken link has no quorum without the old leader.
+	if len(candidates) <= len(voters)/2+1 {
+		candidates = slices.DeleteFunc(candidates, func(id uint64) bool { return ailing[id] == raftnode.BrokenLink })
+	}
 	if len(candidates) == 0 {
 		return 0
 	}

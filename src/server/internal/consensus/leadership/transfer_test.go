@@ -35,6 +35,7 @@ func TestSuccessor(t *testing.T) {
 		"not a late member":            {voters: 3, of: 1, late: []uint64{2}, want: 3},
 		"unless all are late":          {voters: 3, of: 1, late: []uint64{2, 3}, want: 2},
 		"no end of a broken link":      {voters: 3, of: 1, cutOff: []uint64{2, 3}},
+		"unless it has a quorum":       {voters: 5, of: 1, cutOff: []uint64{2, 3, 4, 5}, lags: map[uint64]uint64{}, want: 2},
 		"not a stalled member":         {voters: 3, of: 1, stalled: []uint64{2}, want: 3},
 		"nobody, if all are stalled":   {voters: 2, of: 1, stalled: []uint64{2}},
 		"not one that stalled in idle": {voters: 5, of: 1, unnoticed: 2, lags: map[uint64]uint64{}, want: 3},
