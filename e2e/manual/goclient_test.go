@@ -13,21 +13,24 @@ import (
 	"quoin.dev/server/embed"
 )
 
-// TestGoClient runs the program of docs/go-client.md, and its functions from a program in testdata.
+// TestGoClient runs the two programs of docs/go-client.md, and its functions from a program in testdata.
 func TestGoClient(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(root, "docs", "go-client.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	var program string
+	var program, embedding string
 	functions := "package main\n"
 	for _, block := range strings.Split(string(page), "\n```go\n")[1:] {
 		block, _, _ = strings.Cut(block, "\n```\n")
-		if strings.HasPrefix(block, "package main\n") {
+		switch {
+		case strings.Contains(block, `"quoin.dev/server/embed"`):
+			embedding = block
+		case strings.HasPrefix(block, "package main\n"):
 			program = block
-			continue
+		default:
+			functions += "\n" + block + "\n"
 		}
-		functions += "\n" + block + "\n"
 	}
 	imports := ""
 	for _, path := range []string{
@@ -72,6 +75,7 @@ func TestGoClient(t *testing.T) {
 		}
 	}
 	run("greeting: hello\n", write("program.go", strings.ReplaceAll(program, "localhost:2379", address)))
+	run("stored at revision 2\n", write("embedding.go", strings.ReplaceAll(embedding, "store.etcd", filepath.Join(dir, "store.etcd"))))
 	caller, err := os.ReadFile("testdata/goclient.txt")
 	if err != nil {
 		t.Fatal(err)
