@@ -58,7 +58,7 @@ contents:
   - {src: "${TOP}/release/monitoring/proxy-dashboard.json", dst: /usr/share/quoin/monitoring/proxy-dashboard.json, expand: true}
   - {src: "${TOP}/release/monitoring/backup-dashboard.json", dst: /usr/share/quoin/monitoring/backup-dashboard.json, expand: true}
   - {src: "${TOP}/release/kubernetes/*.yaml", dst: /usr/share/quoin/kubernetes, expand: true}
-  - {src: "${TOP}/docs/*.md", dst: /usr/share/doc/quoin, expand: true}
+  - {src: "${STAGE}/doc/*", dst: /usr/share/doc/quoin, expand: true}
   - {src: "${TOP}/LICENSE", dst: /usr/share/doc/quoin/copyright, expand: true}
   - {src: "${TOP}/release/THIRD_PARTY_NOTICES.txt", dst: /usr/share/doc/quoin/THIRD_PARTY_NOTICES.txt, expand: true}
 scripts:

@@ -69,7 +69,7 @@ let
     pname: commands:
     go.derivation {
       inherit pname;
-      src = go.source "quoin-release-source" [ "LICENSE" "README.md" "docs" "release" "src" ];
+      src = go.source "quoin-release-source" [ "CHANGELOG.md" "LICENSE" "README.md" "SECURITY.md" "docs" "release" "src" ];
       buildPhase = "export SOURCE_DATE_EPOCH=${toString self.lastModified}\n" + commands;
     };
   # The release tool on binaries that nix has compiled; of what it makes, `keep` becomes the output.

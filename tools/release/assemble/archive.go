@@ -69,9 +69,12 @@ func completionScripts() (paths []string) {
 	return paths
 }
 
-// Texts writes the shell completions and man pages into stage.
+// Texts writes the shell completions, the man pages and the manual into stage.
 func Texts(r *spec.Release, stage string) error {
 	if err := manpage.Write(filepath.Join(stage, "man"), r.Version, r.Time); err != nil {
+		return err
+	}
+	if err := manual(r.Root, stage); err != nil {
 		return err
 	}
 	return completions(filepath.Join(stage, "completions"))
@@ -114,7 +117,14 @@ func (m *run) archive(p spec.Platform, name string, binaries map[string]string) 
 	}
 	add("LICENSE", filepath.Join(m.Root, "LICENSE"))
 	add(notices.Name, filepath.Join(m.Root, notices.File))
-	add("README.md", filepath.Join(m.Root, "README.md"))
+	add("README.md", filepath.Join(m.stage, "README.md"))
+	pages, err := fs.Glob(os.DirFS(m.stage), manualDir+"/*")
+	if err != nil {
+		return err
+	}
+	for _, page := range pages {
+		add(page, filepath.Join(m.stage, filepath.FromSlash(page)))
+	}
 	for _, script := range completionScripts() {
 		add("completions/"+script, filepath.Join(m.stage, "completions", filepath.FromSlash(script)))
 	}

@@ -40,7 +40,7 @@ func TestArchiveLinks(t *testing.T) {
 	for _, want := range []string{
 		"x/systemd/quoin-proxy@.service\n", "x/completions/zsh/_quoin-proxy\n", "x/man/man8/quoin-proxy.8\n",
 		"x/systemd/quoin-backup.service\n", "x/completions/zsh/_quoin-backup\n", "x/man/man8/quoin-backup.8\n", "x/kubernetes/backup-sidecar.yaml\n",
-		"x/kubernetes/quoin.yaml\n",
+		"x/kubernetes/quoin.yaml\n", "x/README.md\n", "x/doc/CHANGELOG.md\n", "x/doc/incidents.md\n",
 	} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("there is no %s", want)

@@ -96,7 +96,7 @@ func (m *run) platform(p spec.Platform) error {
 	if p.OS != "linux" {
 		return nil
 	}
-	for _, dir := range []string{"completions", "man"} {
+	for _, dir := range []string{"completions", "man", manualDir} {
 		if err := os.Symlink(filepath.Join(m.stage, dir), filepath.Join(stage, dir)); err != nil {
 			return err
 		}

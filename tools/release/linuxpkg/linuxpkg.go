@@ -21,7 +21,7 @@ var Formats = []string{"deb", "rpm"}
 // configFile is nfpm's configuration. In it, ${STAGE} is the directory of build outputs, and ${TOP} is the source tree.
 const configFile = "release/nfpm.yaml"
 
-// Write builds a platform's package in dir and returns its file name. stage contains bin/, completions/ and man/.
+// Write builds a platform's package in dir and returns its file name. stage contains bin/, completions/, doc/ and man/.
 func Write(r *spec.Release, p spec.Platform, format, stage, dir string) (string, error) {
 	data, err := os.ReadFile(filepath.Join(r.Root, configFile))
 	if err != nil {
