@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -31,6 +32,8 @@ type server struct {
 	pb.UnimplementedLeaseServer
 	pb.UnimplementedWatchServer
 	address string
+
+	txnHadDeadline atomic.Bool
 
 	mu       sync.Mutex // guards the two below
 	requests []proto.Message
@@ -151,6 +154,8 @@ func (s *server) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*pb
 
 func (s *server) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
 	s.record(ctx, r)
+	_, limited := ctx.Deadline()
+	s.txnHadDeadline.Store(limited)
 	if s.txn != nil {
 		return s.txn, nil
 	}

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/keys"
+	"quoin.dev/ctl/internal/operate/admin"
 	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/input"
 	"quoin.dev/pkg/plain"
@@ -77,13 +79,27 @@ func (a *app) txn(cmd *cobra.Command, interactive bool) error {
 	if err := r.checkTrailingInput(); err != nil {
 		return err
 	}
-	ctx, cancel := a.requestContext()
-	defer cancel()
-	resp, err := c.Txn(ctx).If(conditions...).Then(then...).Else(otherwise...).Commit()
+	var resp *client.TxnResponse
+	err = a.commit(cmd, c, func(ctx context.Context) (err error) {
+		resp, err = c.Txn(ctx).If(conditions...).Then(then...).Else(otherwise...).Commit()
+		return err
+	})
 	if err != nil {
 		return failed(err)
 	}
 	return outputError(out.Txn(resp))
+}
+
+// commit runs send within --command-timeout. etcdctl has no timeout for a transaction, and scripts rely on it to outlast an outage. So under
+// that name the default does not apply while a member is reachable.
+func (a *app) commit(cmd *cobra.Command, c *client.Client, send func(context.Context) error) error {
+	if a.Name == etcdctlName && !cmd.Flags().Changed("command-timeout") {
+		defer a.reportStalls(c, nil, true)()
+		return admin.WhileReachable(a.ctx, c, a.flags.dialTimeout, send)
+	}
+	ctx, cancel := a.requestContext()
+	defer cancel()
+	return send(ctx)
 }
 
 // txnReader reads the three parts of a transaction.

@@ -51,7 +51,8 @@ func (o *operator) loadInBulk() error {
 			input += fmt.Sprintf("put load/%d/%d %s\n", n, i, value)
 		}
 		err := o.expect("txn", func() error {
-			_, err := o.execute(o.ctx, o.tools.ctl, input+"\n\n", append(o.connection(o.aim()), "txn")...)
+			// etcdctl has no timeout for txn, whatever the flag says. quoinctl has one, as the manual's list of differences says.
+			_, err := o.execute(o.ctx, o.tools.ctl, input+"\n\n", append(o.connection(o.aim()), "txn", "--command-timeout=1m")...)
 			return err
 		})
 		if err != nil {
