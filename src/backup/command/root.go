@@ -33,6 +33,8 @@ type Process struct {
 	Args           []string
 	Getenv         func(name string) string
 	Stdout, Stderr io.Writer
+	// Stdin ends the lend command when it is closed. Nil means os.Stdin.
+	Stdin io.Reader
 }
 
 // app is one run of the program.
@@ -48,6 +50,7 @@ func Run(ctx context.Context, p Process) int {
 	p.Stdout = out
 	a := &app{Process: p, log: newLogger(p.Stderr)}
 	root := a.rootCommand(program)
+	root.SetIn(p.Stdin)
 	inputflag.Each(root, flagReader.Wrap)
 	cli.FailByDefault(root)
 	frame := cli.Program{
@@ -83,6 +86,7 @@ func (a *app) rootCommand(name string) *cobra.Command {
 		},
 	}
 	root.AddCommand(a.runCommand(), a.onceCommand(), a.listCommand(), a.checkCommand(), a.restoreCommand(), a.fetchCommand(), a.keygenCommand(),
+		a.lendCommand(),
 		&cobra.Command{
 			Use: "version", Short: "Print the version", Example: cli.Examples(program, "version"), Args: cobra.NoArgs,
 			Run: func(*cobra.Command, []string) { plain.Fprintf(a.Stdout, "%s version: %s\n", program, version.Product) },

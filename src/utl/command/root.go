@@ -36,7 +36,7 @@ func (a *app) rootCommand() *cobra.Command {
 	root.AddCommand(
 		a.snapshotCommand(), a.hashKVCommand(), a.defragCommand(), a.migrateCommand(),
 		notInEtcd(a.bboltCommand()), notInEtcd(a.walCommand()), notInEtcd(a.exportV2Command()), notInEtcd(a.salvageCommand()),
-		notInEtcd(a.recoverCommand()), notInEtcd(a.keysCommand()),
+		notInEtcd(a.recoverCommand()), notInEtcd(a.keysCommand()), notInEtcd(a.rangesCommand()),
 		cli.VersionCommand(a.Name, etcdutlName, version.API, version.Product), cli.CompletionCommand(a.Name),
 	)
 	return root

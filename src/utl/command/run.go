@@ -29,6 +29,8 @@ type Process struct {
 	// Args are the arguments without the program name.
 	Args []string
 
+	// Stdin holds the requests of the ranges command. Nil means os.Stdin.
+	Stdin          io.Reader
 	Stdout, Stderr io.Writer
 	// Terminal is the standard input if a person can answer questions there, and otherwise nil.
 	Terminal io.Reader
@@ -49,6 +51,7 @@ func Run(ctx context.Context, p Process) int {
 	p.Stdout = out
 	a := &app{Process: p, ctx: ctx, logger: newLogger(p.Stderr)}
 	root := a.rootCommand()
+	root.SetIn(p.Stdin)
 	inputflag.Each(root, a.flagReader().Wrap)
 	program := cli.Program{
 		Stdout: out, Stderr: p.Stderr,

@@ -7,3 +7,6 @@ import "syscall"
 func childAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }
+
+// ownerAttributes are for a child that must outlive this process to remove its files.
+func ownerAttributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

@@ -5,3 +5,5 @@ package scratch
 import "syscall"
 
 func childAttributes() *syscall.SysProcAttr { return nil }
+
+func ownerAttributes() *syscall.SysProcAttr { return nil }

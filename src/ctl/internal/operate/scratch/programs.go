@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 )
@@ -37,7 +38,7 @@ func FindUtility(ctx context.Context, dir string) (string, error) {
 
 // find returns the first binary that calls itself name when it prints its version, which etcd's do not.
 func find(ctx context.Context, dir, name, alias, versionArg string) (path, version string, err error) {
-	for _, candidate := range []string{filepath.Join(dir, name), filepath.Join(dir, alias), name, alias} {
+	for _, candidate := range slices.Compact([]string{filepath.Join(dir, name), filepath.Join(dir, alias), name, alias}) {
 		if path, err = exec.LookPath(candidate); err != nil {
 			continue
 		}

@@ -1,5 +1,6 @@
-// Package scratch runs a temporary quoin member on a private copy of a cluster's data.
+// Package scratch reads a copy of a cluster's data with the programs that are installed beside quoinctl.
 //
+// A Source reads keys from a snapshot or a backup, without a member. A Dir runs a temporary member on a private copy.
 // The member is restored as a new cluster of one, so it knows no real peer. It listens on loopback, and both ports require a
 // certificate whose key is in the private directory.
 package scratch

@@ -1,0 +1,82 @@
+package storefile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/mvccpb"
+	"quoin.dev/storage/backend"
+	"quoin.dev/storage/mvcc"
+	"quoin.dev/storage/schema"
+	"quoin.dev/storage/state/apply"
+)
+
+// Keys reads the keys of a file in place. No member runs, so no lease expires, nothing is compacted, and no permission applies.
+type Keys struct {
+	Revision int64
+	// CompactRevision is 0 if there was no compaction.
+	CompactRevision int64
+	MemberIDs       []uint64
+
+	db *backend.Backend
+	kv *mvcc.Store
+}
+
+// OpenKeys verifies a file and indexes its keys. It calls read with the number of bytes checksummed so far.
+func OpenKeys(path string, o Options, read func(bytes int64)) (_ *Keys, err error) {
+	b, err := Read(path, o)
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, b.Close())
+		}
+	}()
+	if _, err := verifyChecksum(path, read); err != nil {
+		return nil, err
+	}
+	k := &Keys{db: b}
+	if err := k.load(); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return k, nil
+}
+
+func (k *Keys) load() error {
+	v := k.db.View()
+	members, err := schema.Members(v)
+	err = errors.Join(err, schema.CheckStorageVersion(v))
+	v.Close()
+	if err != nil {
+		return err
+	}
+	for _, m := range members {
+		k.MemberIDs = append(k.MemberIDs, m.ID)
+	}
+	if k.kv, err = mvcc.Open(k.db, mvcc.Options{NoCompaction: true}); err != nil {
+		return err
+	}
+	k.Revision, k.CompactRevision = k.kv.Revision(), max(0, k.kv.CompactRevision())
+	return nil
+}
+
+// Range responds as a member does. Errors: those of mvcc.Store.Range.
+func (k *Keys) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
+	response := &pb.RangeResponse{Header: &pb.ResponseHeader{Revision: k.Revision}}
+	info, err := k.kv.Range(ctx, r.Key, r.RangeEnd, apply.RangeOptions(r), func(encoded []byte) error {
+		kv := new(mvccpb.KeyValue)
+		response.Kvs = append(response.Kvs, kv)
+		return kv.UnmarshalVT(encoded)
+	})
+	response.Count, response.More = info.Count, info.More
+	return response, err
+}
+
+// Close closes the file.
+func (k *Keys) Close() error {
+	k.kv.Close()
+	return k.db.Close()
+}
