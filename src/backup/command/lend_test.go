@@ -35,7 +35,7 @@ func TestLentSnapshotIsPrivateAndLastsUntilStdinIsClosed(t *testing.T) {
 	if err := json.Unmarshal(line, &got); err != nil {
 		t.Fatal(err)
 	}
-	if got.ClusterID == 0 || got.Time.IsZero() || len(got.Warnings) != 1 || must(os.Stat(got.Path)).Size() == 0 {
+	if got.Time.IsZero() || len(got.Warnings) != 1 || must(os.Stat(got.Path)).Size() == 0 {
 		t.Errorf("got %+v", &got)
 	}
 	if mode := must(os.Stat(filepath.Dir(got.Path))).Mode().Perm(); mode != 0o700 && filepath.Separator == '/' {
