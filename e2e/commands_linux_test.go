@@ -22,6 +22,7 @@ var _ = Describe("in a terminal, quoinctl reclaim", func() {
 		}
 		out, err := answer("")
 		Expect(err).To(HaveOccurred())
+		Expect(out).To(MatchRegexp(`This changes the cluster at %s \(ID [0-9a-f]+; members: %s\)\.\n`, m.ClientURL, m.Name))
 		Expect(out).To(HaveSuffix("Proceed? [y/N] Error: canceled; nothing was changed\n"))
 		Expect(quoinctl(m, "get", "k", "--rev=2")).To(Equal("k\nold\n"))
 		Expect(answer("y")).To(ContainSubstring("Done."))

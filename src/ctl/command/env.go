@@ -20,9 +20,10 @@ import (
 
 const envPrefix = "ETCDCTL_"
 
-// loadEnv sets a command's inherited flags from ETCDCTL_* variables. It warns about and ignores empty values, invalid values and
-// unknown variables, which may be meant for another tool. As in etcdctl, setting both a variable and its flag is fatal. Only
-// status, which must work in any shell, prefers the flag. A command that reads additional variables lists them in its annotations.
+// loadEnv sets a command's inherited flags from the selected context and from ETCDCTL_* variables.
+// It warns about and ignores empty values, invalid values and unknown variables, which may be meant for another tool.
+// As in etcdctl, setting both a variable and its flag is fatal. Only status, which must work in any shell, prefers the flag.
+// A command that reads additional variables lists them in its annotations.
 func (a *app) loadEnv(cmd *cobra.Command) error {
 	set := make(map[string]string)
 	for _, pair := range a.Env {
@@ -32,6 +33,9 @@ func (a *app) loadEnv(cmd *cobra.Command) error {
 	}
 	for name := range cmd.Annotations {
 		delete(set, name)
+	}
+	if err := a.loadContext(cmd.InheritedFlags(), set); err != nil {
+		return cli.Exit(cli.BadArguments, err)
 	}
 	log := a.envLogger()
 	reader := inputflag.Reader{Syntax: globalSyntax, OnDoubt: func(flag string, doubt input.Doubt) error {

@@ -18,6 +18,9 @@ const defaultCommandTimeout = 5 * time.Second
 
 // globalFlags apply to every command. Each is also read from ETCDCTL_<NAME>.
 type globalFlags struct {
+	context      string
+	contextsFile string
+
 	endpoints []string
 
 	dialTimeout      time.Duration
@@ -49,6 +52,9 @@ type globalFlags struct {
 }
 
 func (g *globalFlags) register(fs *pflag.FlagSet) {
+	fs.StringVar(&g.context, "context", "", "take the endpoints and credentials from this entry of the contexts file"+cli.NotInEtcdMark)
+	fs.StringVar(&g.contextsFile, "contexts-file", "", "read contexts from this file instead of ~/.config/quoin/contexts.yaml"+cli.NotInEtcdMark)
+
 	fs.Var(newListValue(&g.endpoints, "127.0.0.1:2379"), "endpoints", "comma-separated client endpoints, each host:port or a URL")
 	fs.DurationVar(&g.dialTimeout, "dial-timeout", 2*time.Second, "timeout for connecting and authenticating")
 	fs.DurationVar(&g.commandTimeout, "command-timeout", defaultCommandTimeout, "timeout for each request")

@@ -20,7 +20,7 @@ type flagSpec struct {
 
 // beyond are the flags that commands of etcdctl have here only.
 var beyond = map[string][]string{
-	"global": {"password-file", "tls-server-name"},
+	"global": {"context", "contexts-file", "password-file", "tls-server-name"},
 	"get":    {"tree", "depth", "separator"},
 	"watch":  {"since"},
 }

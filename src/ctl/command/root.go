@@ -29,7 +29,7 @@ func (a *app) rootCommand() *cobra.Command {
 		Long: "Read, write and administer a quoin or etcd cluster through the etcd v3 API.\n\n" +
 			"The commands and flags are those of etcdctl. Additions are marked \"Not in etcd\".\n\n" +
 			"Run `" + a.Name + " options` to list the global flags. Each can also be set with an environment variable\n" +
-			"ETCDCTL_<NAME>, such as ETCDCTL_ENDPOINTS.",
+			"ETCDCTL_<NAME>, such as ETCDCTL_ENDPOINTS. To switch between clusters by name, see `" + a.Name + " context --help`.",
 		SuggestFor:        []string{"etcdctl", "quoinctl"},
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 		PersistentPreRunE: func(cmd *cobra.Command, args []string) error { return a.checkDashes(cmd.Name(), cmd.Flags(), args) },
@@ -47,6 +47,7 @@ func (a *app) rootCommand() *cobra.Command {
 	a.flags.register(root.PersistentFlags())
 	_ = root.RegisterFlagCompletionFunc("write-out", cobra.FixedCompletions( // fails only for an unknown flag
 		[]cobra.Completion{"fields", "json", "protobuf", "simple", "table", "yaml"}, cobra.ShellCompDirectiveNoFileComp))
+	_ = root.RegisterFlagCompletionFunc("context", a.completeContext) // likewise
 	root.InitDefaultHelpFlag()
 	root.Flags().Lookup("help").Hidden = true
 	root.PersistentFlags().VisitAll(func(f *pflag.Flag) { f.Hidden = true })
@@ -63,7 +64,7 @@ func (a *app) rootCommand() *cobra.Command {
 		a.authCommand(), a.userCommand(), a.roleCommand(),
 		a.makeMirrorCommand(), a.checkCommand(), cli.NotInEtcd(a.consoleCommand()), cli.NotInEtcd(a.debugCommand()),
 		utility(cli.VersionCommand(a.Name, etcdctlName, version.API, version.Product)),
-		utility(cli.CompletionCommand(a.Name)), a.optionsCommand(),
+		utility(cli.CompletionCommand(a.Name)), a.optionsCommand(), cli.NotInEtcd(a.contextCommand()),
 	)
 	return root
 }

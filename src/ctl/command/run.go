@@ -50,6 +50,10 @@ type app struct {
 	ctx        context.Context
 	lastConfig client.Config // the most recent client config; explain uses it to diagnose errors
 
+	// context is the selected context, or nil. outsideContext means that a flag has replaced its endpoints with others.
+	context        *namedContext
+	outsideContext bool
+
 	// text decodes Stdin to UTF-8, for lines and passwords. Values are binary data and are read unchanged from Stdin.
 	text *bufio.Reader
 

@@ -13,7 +13,6 @@ import (
 	"quoin.dev/ctl/internal/term"
 	"quoin.dev/ctl/printer"
 	"quoin.dev/pkg/cli"
-	"quoin.dev/pkg/plain"
 )
 
 // runbookHelp ends the help of a command that shows a plan and changes the cluster.
@@ -94,22 +93,5 @@ func (a *app) withRunner(cmd *cobra.Command, f runbookFlags, out io.Writer, run 
 		return cli.Exit(cli.Interrupted, errors.New("interrupted; run the same command again to finish"))
 	default:
 		return failed(err)
-	}
-}
-
-// confirm asks on stderr, which the operator sees even if the output is redirected.
-func (a *app) confirm(ctx context.Context) (bool, error) {
-	plain.Fprintf(a.Stderr, "Proceed? [y/N] ")
-	typed := make(chan string, 1)
-	go func() {
-		line, _ := a.stdinLimit().ReadLine(a.text) // the end of the input means no
-		typed <- strings.ToLower(strings.TrimSpace(line))
-	}()
-	select {
-	case line := <-typed:
-		return line == "y" || line == "yes", nil
-	case <-ctx.Done(): // the reading goroutine leaks until the process exits
-		plain.Fprintln(a.Stderr)
-		return false, ctx.Err()
 	}
 }

@@ -23,12 +23,22 @@ func (a *app) shell(cmd *cobra.Command, cfg client.Config) term.Shell {
 func (a *app) describeShell(cmd *cobra.Command, cfg client.Config, foreign bool) term.Shell {
 	s := term.Shell{Program: a.Name, Foreign: foreign}
 	add := func(flag, value string) { s.Settings = append(s.Settings, term.Setting{Flag: flag, Value: value}) }
+	if a.context != nil {
+		s.Context, s.ContextEndpoints = a.context.name, a.context.endpoints
+		if a.givenContextsPath() != "" {
+			s.ContextsFile, _ = a.contextsPath() // the file was read from there
+		}
+	}
 	cmd.InheritedFlags().VisitAll(func(f *pflag.Flag) {
 		if slices.ContainsFunc(a.Env, func(pair string) bool { return strings.HasPrefix(pair, term.Variable(f.Name)+"=") }) {
 			s.Exported = append(s.Exported, f.Name)
 		}
 		value := f.Value.String()
-		if value == f.DefValue || !f.Changed && !foreign {
+		repeated := value != f.DefValue && (f.Changed || foreign)
+		if a.context != nil { // it supplies the rest, and a flag with its default value may override it
+			repeated = f.Changed
+		}
+		if !repeated {
 			return
 		}
 		switch f.Name {
@@ -46,7 +56,7 @@ func (a *app) describeShell(cmd *cobra.Command, cfg client.Config, foreign bool)
 			}
 		}
 	})
-	if a.flags.discoverySRV != "" && a.flags.tlsServerName == "" {
+	if a.flags.discoverySRV != "" && a.flags.tlsServerName == "" && (a.context == nil || cmd.Flag("discovery-srv").Changed) {
 		add("tls-server-name", a.flags.discoverySRV) // as in configureTLS
 	}
 	switch {

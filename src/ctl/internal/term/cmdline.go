@@ -13,7 +13,14 @@ import (
 //
 // quoinctl, like etcdctl, exits if a flag and its ETCDCTL_ variable are both set. So a setting whose variable may be exported is
 // written as an assignment before the program, and an exported variable that would misdirect the command is removed with `env -u`.
-// Secrets are never written.
+// Secrets are never written. A context is always written as --context, which overrides the variables of all ConnectionFlags.
+
+// ConnectionFlags are the global flags that decide which cluster a command reaches, and as whom.
+var ConnectionFlags = []string{
+	"endpoints", "discovery-srv", "discovery-srv-name", "insecure-discovery",
+	"cacert", "cert", "key", "tls-server-name", "insecure-transport", "insecure-skip-tls-verify",
+	"user", "password", "password-file", "auth-jwt-token",
+}
 
 // tokenFromVariable stands for a token that was given as a flag. The shell explains it if the variable is not set.
 const tokenFromVariable = `"${JWT:?set JWT to your token}"`
@@ -24,6 +31,10 @@ type Setting struct{ Flag, Value string }
 // Shell describes where the commands will run.
 type Shell struct {
 	Program string
+	// Context is the selected context, or "". ContextsFile is "" for the default file.
+	Context, ContextsFile string
+	// ContextEndpoints need not be repeated.
+	ContextEndpoints []string
 	// Settings are repeated in every command. The value of auth-jwt-token is ignored.
 	Settings []Setting
 	// Exported lists the flags whose variables are exported, even if they are empty.
@@ -56,7 +67,9 @@ func (s Shell) Line(endpoints []string, args ...string) string {
 			trailing = append(trailing, Word(arg))
 		}
 	}
-	if len(endpoints) > 0 {
+	if len(endpoints) > 0 && slices.Equal(endpoints, s.ContextEndpoints) {
+		settings = without(without(settings, "endpoints"), "discovery-srv")
+	} else if len(endpoints) > 0 {
 		set("endpoints", strings.Join(endpoints, ","))
 		settings, unset = without(settings, "discovery-srv"), append(unset, "discovery-srv") // it overrides the endpoints
 	}
@@ -68,7 +81,7 @@ func (s Shell) Line(endpoints []string, args ...string) string {
 	if len(words) > 0 {
 		words = slices.Insert(words, 0, "env")
 	}
-	var flags []string
+	flags := s.contextFlags()
 	for _, setting := range settings {
 		assignment, flag := Word(setting.Value), Word("--"+setting.Flag+"="+setting.Value)
 		if setting.Flag == "auth-jwt-token" {
@@ -83,7 +96,23 @@ func (s Shell) Line(endpoints []string, args ...string) string {
 	return strings.Join(slices.Concat(words, []string{Word(s.Program)}, flags, trailing), " ")
 }
 
-func (s Shell) mayBeExported(flag string) bool { return s.Foreign || slices.Contains(s.Exported, flag) }
+func (s Shell) contextFlags() (flags []string) {
+	if s.Context != "" {
+		flags = append(flags, Word("--context="+s.Context))
+	}
+	if s.ContextsFile != "" {
+		flags = append(flags, Word("--contexts-file="+s.ContextsFile))
+	}
+	return flags
+}
+
+// mayBeExported reports whether the flag could conflict with its variable.
+func (s Shell) mayBeExported(flag string) bool {
+	if s.Context != "" && slices.Contains(ConnectionFlags, flag) {
+		return false
+	}
+	return s.Foreign || slices.Contains(s.Exported, flag)
+}
 
 func without(settings []Setting, flag string) []Setting {
 	return slices.DeleteFunc(settings, func(s Setting) bool { return s.Flag == flag })

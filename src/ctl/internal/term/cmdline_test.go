@@ -37,3 +37,17 @@ func TestLine(t *testing.T) {
 		}
 	}
 }
+
+func TestLineCarriesTheContextAsAFlag(t *testing.T) {
+	s := Shell{Program: "quoinctl", Context: "eu prod", ContextEndpoints: []string{"a:1", "b:1"}, Exported: []string{"endpoints"}, Foreign: true}
+	for want, got := range map[string]string{
+		"quoinctl '--context=eu prod' status":                 s.Line(nil, "status"),
+		"quoinctl '--context=eu prod' txn":                    s.Line([]string{"a:1", "b:1"}, "txn"),
+		"quoinctl '--context=eu prod' --endpoints=b:1 defrag": s.Line([]string{"b:1"}, "defrag"),
+		"quoinctl '--context=eu prod' --user=root auth":       s.Line(nil, "auth", "--user=root"),
+	} {
+		if got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
