@@ -36,6 +36,10 @@ func (f *clusterFlags) define(fs *pflag.FlagSet, defaultEndpoints ...string) {
 
 func (a *app) clientConfig(f *clusterFlags) (client.Config, error) {
 	cfg := client.Config{Endpoints: f.endpoints, Logger: zap.NewNop()}
+	named := f.set.Changed("endpoints") || a.Getenv(envPrefix+"ENDPOINTS") != ""
+	if a.Getenv("ETCDCTL_CONTEXT") != "" && !named { // otherwise it would back up another cluster than quoinctl shows
+		return cfg, cli.Usagef("ETCDCTL_CONTEXT is set, but %s does not read contexts; specify --endpoints and the credentials", program)
+	}
 	if (f.files.Cert == "") != (f.files.Key == "") {
 		return cfg, cli.Usagef("--cert and --key must be set together")
 	}

@@ -60,3 +60,10 @@ func TestVariablesThatAShellReadsDifferently(t *testing.T) {
 	s.env["QUOIN_BACKUP_TO"] = filepath.Join(s.dir, "#backups")
 	s.expect(0, "", "once", "--verify=false")
 }
+
+func TestContextOfQuoinctlIsNotSilentlyIgnored(t *testing.T) {
+	s := newSite(t)
+	s.env["ETCDCTL_CONTEXT"] = "prod"
+	s.expect(2, "does not read contexts", "once")
+	s.expect(0, "hash matches", "once", "--endpoints", s.addr)
+}
