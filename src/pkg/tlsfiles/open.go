@@ -11,7 +11,7 @@ import (
 // crlInterval is how often EnforceCRL looks for a new CRL. A check of unchanged files costs two stat calls.
 const crlInterval = 100 * time.Millisecond
 
-// openConns are the connections that a later CRL may end. The references are weak, so no caller has to report a closed connection.
+// openConns are the connections that a later CRL or CA file may refuse. The references are weak, so no caller has to report a closed connection.
 type openConns struct {
 	mu      sync.Mutex
 	conns   map[weak.Pointer[tls.Conn]]struct{}
@@ -19,9 +19,9 @@ type openConns struct {
 }
 
 // Track makes the store close a connection once the CRL revokes the certificate of its other end. The handshake must be complete.
-// The store notices a new CRL at its next handshake, and while EnforceCRL runs.
+// The store notices a new CRL at its next handshake, and while EnforceCRL runs. UntrustedClients also covers these connections.
 func (s *Store) Track(conn *tls.Conn) {
-	if s.o.CRL == "" {
+	if s.o.CRL == "" && s.o.CA == "" {
 		return
 	}
 	key := weak.Make(conn)
@@ -58,6 +58,9 @@ func (s *Store) EnforceCRL(stop <-chan struct{}) {
 // currentTrust reloads the CAs and CRLs if necessary, and closes the connections that they revoke.
 func (s *Store) currentTrust() *trust {
 	t := s.trust.get()
+	if s.o.CRL == "" {
+		return t
+	}
 	for _, conn := range s.open.uncheckedAgainst(t) {
 		s.closeIfRevoked(t, conn)
 	}
@@ -65,13 +68,21 @@ func (s *Store) currentTrust() *trust {
 }
 
 // uncheckedAgainst returns all connections the first time that it gets t, and otherwise none.
-func (o *openConns) uncheckedAgainst(t *trust) (conns []*tls.Conn) {
+func (o *openConns) uncheckedAgainst(t *trust) []*tls.Conn {
 	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.checked == t {
+	checked := o.checked == t
+	o.checked = t
+	o.mu.Unlock()
+	if checked {
 		return nil
 	}
-	o.checked = t
+	return o.all()
+}
+
+// all includes closed connections that have not been garbage collected.
+func (o *openConns) all() (conns []*tls.Conn) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
 	for key := range o.conns {
 		if conn := key.Value(); conn != nil {
 			conns = append(conns, conn)
