@@ -38,6 +38,7 @@ func networkOf(t testing.TB) *nettest.Network {
 type port struct {
 	address, url string
 	handler      atomic.Pointer[http.Handler]
+	listener     net.Listener // once it is closed, new connections are refused
 }
 
 // listen opens a port until the end of the test.
@@ -46,6 +47,7 @@ func listen(t testing.TB, address string) *port {
 	p := &port{address: address, url: "http://" + address}
 	listener, err := networkOf(t).Host(address).Listen(address)
 	noError(t, err)
+	p.listener = listener
 	var running sync.WaitGroup // Close does not wait for the goroutines of connections, which a bubble would report as leaks
 	server := &http.Server{Handler: p, ConnState: func(_ net.Conn, state http.ConnState) {
 		switch state {

@@ -28,6 +28,12 @@ func supervisedTrio(t *testing.T) *trio {
 func TestMemberThatCannotRejoinHasNotStarted(t *testing.T) {
 	for name, fault := range map[string]func(*testing.T, *trio){
 		"firewall": func(_ *testing.T, c *trio) { c.isolate(0) },
+		"firewall that rejects everything": func(_ *testing.T, c *trio) {
+			for _, p := range c.ports {
+				_ = p.listener.Close() // it cannot fail
+			}
+			c.resetConnections(0)
+		},
 		"wrong cluster": func(t *testing.T, c *trio) {
 			c.cfgs[0].DataDir, c.cfgs[0].Cluster.InitialClusterToken = t.TempDir(), "other"
 		},
@@ -44,6 +50,23 @@ func TestMemberThatCannotRejoinHasNotStarted(t *testing.T) {
 			NewWithT(t).Consistently(supervise(t, c.members[0]), 3*never).Should(BeFalse())
 		})
 	}
+}
+
+func TestFirstMemberStartsWhileOnlyItsPeersRefuseConnections(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := supervisedTrio(t)
+		c.stopAll()
+		for _, p := range c.ports[1:] {
+			_ = p.listener.Close() // it cannot fail
+		}
+		c.resetConnections(0) // a last request of a stopped peer would count as contact
+		time.Sleep(time.Minute)
+		c.launch(t, 0)
+		NewWithT(t).Eventually(supervise(t, c.members[0]), soon).Should(BeTrue(), func() string {
+			_, reason := c.members[0].Readiness.TooFewRun(t.Context())
+			return reason
+		})
+	})
 }
 
 func TestMembersStartInTurnWhileOtherMachinesAreOff(t *testing.T) {

@@ -146,12 +146,21 @@ func (c *ReadinessChecker) probe(ctx context.Context, peer membership.Member) (d
 			return false, fmt.Sprintf("is running but not connected (%v)", err)
 		}
 		return false, "is running but not connected"
+	case presence == peerhttp.Refused && c.justLeft() && c.refusesItself(ctx):
+		return false, "refuses connections, but so does this member's own peer URL (check firewalls and --listen-peer-urls)"
 	case presence == peerhttp.Refused:
 		return true, "refuses connections"
 	case c.justLeft():
 		return false, "does not respond, but the cluster had a quorum before this restart (check firewalls and DNS)"
 	}
 	return true, "does not respond"
+}
+
+// refusesItself reports whether connections to this member's own peer URLs are refused, although it listens. A refusal then does not
+// show that a peer is stopped: a firewall may reject everything.
+func (c *ReadinessChecker) refusesItself(ctx context.Context) bool {
+	own := c.Topology.PeerURLs(c.Topology.ID)
+	return len(own) > 0 && c.Peers.Presence(ctx, own, c.Config.PeerDialTimeout()) == peerhttp.Refused
 }
 
 // exclusiveClientURLs omits the URLs that another member advertises too, such as localhost or a load balancer.
