@@ -222,6 +222,7 @@ func (s *Server) start(o Options) error {
 		Config: s.cfg, Logger: s.logger, PeerTLS: s.certs.Dialer, Fatal: s.fail, FS: s.fs, Restarted: o.Restarted,
 		Memory: s.limits.memory, ForwardConnections: s.limits.forwards, Repairs: s.repairs, Context: o.Context, Auto: s.auto,
 		Tasks: s.tasks, PeerSecured: s.certs.TrackDialed, Lock: s.lock, Load: new(leadership.LoadGauge).Take,
+		InspectTLS: s.certs.Inspect,
 	})
 	if err != nil {
 		return err

@@ -47,6 +47,8 @@ type Options struct {
 	PeerTLS func() *tls.Config
 	// PeerSecured, if set, gets each such connection after its handshake.
 	PeerSecured func(*tls.Conn)
+	// InspectTLS, if set, reports the state of the TLS files for RestartDetails.
+	InspectTLS func() health.TLS
 	// Fatal is called once when the member cannot continue. The process must exit soon after. Everything that the member has
 	// acknowledged is on disk, and it acknowledges nothing more.
 	Fatal func(error)

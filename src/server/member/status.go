@@ -2,6 +2,7 @@ package member
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 	"path/filepath"
@@ -54,7 +55,21 @@ func (m *Member) Status() Status {
 
 // StatusDetails returns what `quoinctl status` needs beyond Status, as JSON: above all the state of the peer connections. Unless the
 // caller is authenticated, it names no hosts.
-func (m *Member) StatusDetails(authenticated bool) []byte {
+func (m *Member) StatusDetails(authenticated bool) []byte { return m.details().Encode(authenticated) }
+
+// RestartDetails is StatusDetails for an authenticated caller, with the result of a restart check. That can take some seconds if a
+// peer URL does not respond. privileged means that the caller has the root role.
+func (m *Member) RestartDetails(ctx context.Context, privileged bool) []byte {
+	restart := m.checkRestart(ctx)
+	if restart != nil && !privileged {
+		restart = restart.WithoutPrivileged()
+	}
+	d := m.details()
+	d.Restart = restart
+	return d.Encode(true)
+}
+
+func (m *Member) details() health.Details {
 	d := health.Details{Member: m.ID, AutoDefrag: m.Config.Storage.AutoDefrag}
 	d.QuotaCompaction = m.Config.Compaction.Mode == config.CompactionModeQuota
 	d.Setup, d.Disk = m.setup(), m.slowDisk(time.Now())
@@ -75,7 +90,7 @@ func (m *Member) StatusDetails(authenticated bool) []byte {
 	if outvoted := m.Repairs.Tracker.Status().Unacknowledged; len(outvoted) > 0 {
 		d.Outvoted = outvoted
 	}
-	return d.Encode(authenticated)
+	return d
 }
 
 func (m *Member) setup() health.Setup {

@@ -46,6 +46,7 @@ type baseLayer struct {
 	load func() leadership.Load
 
 	network   peer.Config
+	restarts  *restartChecker
 	peers     peerhttp.Client
 	forwarder peerhttp.Client // for what clients make this member ask the leader
 }
@@ -94,6 +95,7 @@ func newBaseLayer(o Options, up *hooks) baseLayer {
 		reserve:       datadir.NewReserve(cfg, logger, o.WALSegmentBytes, setAside, vfs.OS()),
 		load:          o.Load,
 		network:       network,
+		restarts:      &restartChecker{inspectTLS: o.InspectTLS, turn: make(chan struct{}, 1)},
 		peers:         peerhttp.Client{HTTP: &http.Client{Transport: peer.NewRoundTripper(network)}},
 		forwarder:     peerhttp.Client{HTTP: &http.Client{Transport: peer.NewRoundTripper(forwarding)}},
 	}

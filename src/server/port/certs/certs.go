@@ -24,6 +24,7 @@ import (
 // Certs are the TLS settings of one member. They are reloaded when their files change.
 type Certs struct {
 	log          *zap.Logger
+	security     config.Security
 	client, peer *portTLS        // nil: no certificate, no TLS
 	dialer       *tlsfiles.Store // for outgoing peer connections
 	own          []*selfSigned   // certificates that this member generated
@@ -31,13 +32,14 @@ type Certs struct {
 
 // portTLS holds the TLS files of either the client ports or the peer ports.
 type portTLS struct {
-	files config.TLSFiles
-	store *tlsfiles.Store
+	files  config.TLSFiles
+	store  *tlsfiles.Store
+	serves bool // one of the listen URLs uses TLS
 }
 
 // Open loads the TLS files of a validated configuration, and generates self-signed certificates if it enables auto TLS.
 func Open(cfg *config.Config, logger *zap.Logger) (*Certs, error) {
-	c := &Certs{log: logger}
+	c := &Certs{log: logger, security: cfg.Security}
 	s := cfg.Security
 	if err := c.open(cfg, &c.peer, "peer", s.PeerTLS, cfg.ListenPeerURLs, cfg.Cluster.InitialAdvertisePeerURLs); err != nil {
 		return nil, fmt.Errorf("peer TLS: %w", err)
@@ -58,12 +60,14 @@ func Open(cfg *config.Config, logger *zap.Logger) (*Certs, error) {
 
 // unused reports whether none of the URLs needs the files that failed to load with err. If so, it logs err.
 func (c *Certs) unused(urls []url.URL, err error) bool {
-	if slices.ContainsFunc(urls, func(u url.URL) bool { return u.Scheme == "https" || u.Scheme == "unixs" }) {
+	if slices.ContainsFunc(urls, usesTLS) {
 		return false
 	}
 	c.log.Warn("ignoring unusable TLS files because no URL uses TLS", zap.Error(err))
 	return true
 }
+
+func usesTLS(u url.URL) bool { return u.Scheme == "https" || u.Scheme == "unixs" }
 
 // open loads the certificates of the named port. listen and advertised are the port's URLs.
 func (c *Certs) open(cfg *config.Config, to **portTLS, name string, f config.TLSFiles, listen, advertised []url.URL) error {
@@ -101,7 +105,7 @@ func (c *Certs) open(cfg *config.Config, to **portTLS, name string, f config.TLS
 	c.log.Info("starting with "+name+" TLS", zap.String("tls-info", info(f)), zap.Strings("cipher-suites", cfg.Security.CipherSuites))
 	c.warnReadable(f.KeyFile)
 	c.warnSuites(f, o.Base.CipherSuites, store.Certificate())
-	*to = &portTLS{f, store}
+	*to = &portTLS{files: f, store: store, serves: slices.ContainsFunc(listen, usesTLS)}
 	return nil
 }
 

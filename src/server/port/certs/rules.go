@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -23,17 +24,21 @@ func namesAllowed(f config.TLSFiles) func(tls.ConnectionState) error {
 		if len(state.VerifiedChains) == 0 {
 			return errors.New("the certificate is not verified, so its CN and SANs cannot be trusted")
 		}
-		leaf := state.VerifiedChains[0][0]
-		// An empty common name is never allowed, even if the list has an empty item.
-		if cn := leaf.Subject.CommonName; len(f.AllowedCNs) > 0 && (cn == "" || !slices.Contains(f.AllowedCNs, cn)) {
-			return fmt.Errorf("CN %q is not one of the allowed CNs %q", cn, f.AllowedCNs)
-		}
-		carries := func(name string) bool { return leaf.VerifyHostname(name) == nil }
-		if len(f.AllowedHostnames) > 0 && !slices.ContainsFunc(f.AllowedHostnames, carries) {
-			return fmt.Errorf("the certificate is not valid for any of the allowed host names %q", f.AllowedHostnames)
-		}
-		return nil
+		return CheckNames(f, state.VerifiedChains[0][0])
 	}
+}
+
+// CheckNames returns why a port with the allowed names of f would refuse a certificate, or nil.
+func CheckNames(f config.TLSFiles, leaf *x509.Certificate) error {
+	// An empty common name is never allowed, even if the list has an empty item.
+	if cn := leaf.Subject.CommonName; len(f.AllowedCNs) > 0 && (cn == "" || !slices.Contains(f.AllowedCNs, cn)) {
+		return fmt.Errorf("CN %q is not one of the allowed CNs %q", cn, f.AllowedCNs)
+	}
+	carries := func(name string) bool { return leaf.VerifyHostname(name) == nil }
+	if len(f.AllowedHostnames) > 0 && !slices.ContainsFunc(f.AllowedHostnames, carries) {
+		return fmt.Errorf("the certificate is not valid for any of the allowed host names %q", f.AllowedHostnames)
+	}
+	return nil
 }
 
 // resolver is the part of *net.Resolver that addressCheck uses.

@@ -2,6 +2,7 @@ package health
 
 import (
 	"encoding/json"
+	"errors"
 	"strings"
 	"time"
 )
@@ -20,6 +21,12 @@ type Link struct {
 	DownFor time.Duration
 }
 
+// The errors for a peer URL at which the wrong process responds.
+var (
+	ErrOtherCluster = errors.New("cluster ID mismatch")
+	ErrOwnAddress   = errors.New("the URL leads back to the member that connects")
+)
+
 // causes maps a part of an error's text to its class. The first match wins. TLS alerts and a peer's responses exist only as text.
 // quoinctl chooses its advice by the class, so the names must not change.
 var causes = []struct{ text, class string }{
@@ -30,14 +37,17 @@ var causes = []struct{ text, class string }{
 	{"x509: certificate is not valid for", "certificate-name"},
 	{"x509: cannot validate certificate for", "certificate-name"},
 	{"x509: certificate relies on legacy Common Name", "certificate-name"},
+	{"is not one of the allowed CNs", "certificate-not-allowed"},
+	{"is not valid for any of the allowed host names", "certificate-not-allowed"},
 	{"remote error: tls: bad certificate", "certificate-rejected"},
 	{"remote error: tls: unknown certificate", "certificate-rejected"},
 	{"remote error: tls: certificate required", "certificate-rejected"},
 	{"remote error: tls: revoked certificate", "certificate-rejected"},
 	{"does not look like a TLS handshake", "scheme"},
 	{"HTTP request to an HTTPS server", "scheme"},
-	{"cluster ID mismatch", "other-cluster"},
+	{ErrOtherCluster.Error(), "other-cluster"},
 	{"to field mismatch", "other-member"},
+	{ErrOwnAddress.Error(), "other-member"},
 	{"sender not found", "unknown-sender"},
 	{"incompatible version", "version"},
 	{"peer returned status", "other"},
@@ -86,6 +96,8 @@ type Details struct {
 	Outvoted any `json:"outvoted,omitempty"`
 	// Tasks describes the progress of each long operation.
 	Tasks []string `json:"tasks,omitempty"`
+	// Restart is nil unless the request has asked for it.
+	Restart *Restart `json:"restart,omitempty"`
 }
 
 // SlowDisk says how far a member's disk is behind the committed log.
@@ -143,8 +155,8 @@ func (d Details) Encode(authenticated bool) []byte {
 		out := link{Peer: l.Peer, Connected: l.Connected, Stalled: l.Stalled}
 		if l.Err != nil && !l.Connected {
 			out.Cause, out.DownSeconds = classify(l.Err), int64(l.DownFor/time.Second)
-			if text := l.Err.Error(); authenticated {
-				out.Error = text[:min(len(text), maxErrorBytes)]
+			if authenticated {
+				out.Error = Shorten(l.Err.Error())
 			}
 		}
 		document.Links = append(document.Links, out)

@@ -57,12 +57,19 @@ func (r *report) portCerts(prefix string, f config.TLSFiles, urls []url.URL, cal
 		r.usage(prefix+"cert-file", leaf, x509.ExtKeyUsageServerAuth, "serverAuth")
 		if calls && f.ClientCertFile == "" {
 			r.usage(prefix+"cert-file", leaf, x509.ExtKeyUsageClientAuth, "clientAuth, which is required to connect to peers")
+		}
+		if calls {
 			r.signed(prefix+"cert-file", leaf, intermediates, roots)
+			r.allowed(prefix+"cert-file", leaf, f)
 		}
 	}
-	if leaf, _ := r.leaf(prefix+"client-cert-file", f.ClientCertFile, f.ClientKeyFile); leaf != nil {
+	if leaf, intermediates := r.leaf(prefix+"client-cert-file", f.ClientCertFile, f.ClientKeyFile); leaf != nil {
 		r.validity(prefix+"client-cert-file", leaf)
 		r.usage(prefix+"client-cert-file", leaf, x509.ExtKeyUsageClientAuth, "clientAuth")
+		if calls {
+			r.signed(prefix+"client-cert-file", leaf, intermediates, roots)
+			r.allowed(prefix+"client-cert-file", leaf, f)
+		}
 	}
 }
 
@@ -125,6 +132,21 @@ func (r *report) usage(flag string, leaf *x509.Certificate, wanted x509.ExtKeyUs
 		return
 	}
 	r.add(Problem, flag, "reissue it with this usage", "the certificate lacks the extended key usage %s", what)
+}
+
+// allowed checks that peers with the same allowed names would accept this member's certificate. A single name is one that all
+// members share. A longer list may name only the other members, so it causes a warning.
+func (r *report) allowed(flag string, leaf *x509.Certificate, f config.TLSFiles) {
+	err := certs.CheckNames(f, leaf)
+	if err == nil {
+		return
+	}
+	level := Problem
+	if len(f.AllowedCNs) > 1 || len(f.AllowedHostnames) > 1 {
+		level = Warning
+	}
+	r.add(level, flag, "reissue it with an allowed name, or allow its name on all members",
+		"peers with this member's settings refuse the certificate: %v", err)
 }
 
 // signed checks that peers with the same CA file would accept this member's certificate.

@@ -157,6 +157,21 @@ func TestCertificates(t *testing.T) {
 }
 
 // The authority that has signed the certificate may stand behind it.
+func TestPeerCertificateIsCheckedAgainstTheAllowedNames(t *testing.T) {
+	leaf := certtest.New(t, "ca").Issue("m")
+	const refused = " peer-cert-file: peers with this member's settings refuse the certificate"
+	for flag, want := range map[string]OmegaMatcher{
+		"--peer-cert-allowed-cn=m":               Not(ContainSubstring(refused)),
+		"--peer-cert-allowed-cn=member":          ContainSubstring("problem" + refused),
+		"--peer-cert-allowed-cn=a,b":             ContainSubstring("warning" + refused),
+		"--peer-cert-allowed-hostname=localhost": Not(ContainSubstring(refused)),
+		"--peer-cert-allowed-hostname=elsewhere": ContainSubstring("problem" + refused),
+	} {
+		found := check(t, "--peer-cert-file="+leaf.Cert, "--peer-key-file="+leaf.Key, flag)
+		NewWithT(t).Expect(about(found)).To(want, flag)
+	}
+}
+
 func TestCheckCertificateWithAnIntermediateAuthority(t *testing.T) {
 	w := NewWithT(t)
 	root := certtest.New(t, "root")
