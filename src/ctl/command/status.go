@@ -16,9 +16,10 @@ import (
 )
 
 type statusFlags struct {
-	forceHash bool
-	minVoters uint8
-	clusterID string
+	forceHash   bool
+	ignoreQuota bool
+	minVoters   uint8
+	clusterID   string
 }
 
 func (a *app) clusterStatusCommand() *cobra.Command {
@@ -40,6 +41,9 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 			"A finding gives the cause as the members see it, such as the last error of a peer connection or an expired peer\n" +
 			"certificate. A lost quorum is reported even if it prevents logging in. Suggested commands connect as this one did,\n" +
 			"and prompt for a password that was given as a flag.\n\n" +
+			"The cluster is also degraded if something would fail at the next restart: a peer URL or a renewed certificate with which\n" +
+			"no new connection succeeds, TLS files that cannot be loaded, a certificate that expires soon, or connected clients that\n" +
+			"the CA file no longer accepts. Settings that differ between members are reported, but do not change the verdict.\n\n" +
 			"A member that responds late to its peers, or has a broken link to one, is reported as not fit to lead. This needs\n" +
 			"/metrics on the members' client URLs.\n\n" +
 			"If there is a quorum, the members' revisions are compared. Their hashes are compared if the database has at most\n" +
@@ -53,6 +57,7 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 		Example: cli.Examples(a.Name,
 			"status",
 			"status --min-voters=3",
+			"status --min-voters=3 --ignore-quota",
 			"status --endpoints=10.0.0.1:2379 --command-timeout=1s",
 			"status --force-hash --command-timeout=5m",
 			"status --write-out=yaml"),
@@ -72,6 +77,7 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&f.forceHash, "force-hash", false, "compare hashes regardless of the database size, waiting up to --command-timeout")
+	cmd.Flags().BoolVar(&f.ignoreQuota, "ignore-quota", false, "ignore a full database and a NOSPACE alarm, for a rolling restart that raises the quota")
 	cmd.Flags().Uint8Var(&f.minVoters, "min-voters", 0, "fail if the cluster has fewer voting members")
 	cmd.Flags().StringVar(&f.clusterID, "cluster-id", "", "fail unless the cluster has this hexadecimal ID")
 	return cmd
@@ -100,6 +106,7 @@ func (a *app) clusterStatus(cmd *cobra.Command, args []string, f statusFlags) (d
 	if err != nil {
 		return 0, err
 	}
+	facts.IgnoreQuota = f.ignoreQuota
 	facts.Command = a.suggestedCommand(cmd, cfg, diagnosis.Judge(facts))
 	report := diagnosis.Judge(facts)
 	report.Require(clusterID, int(f.minVoters))

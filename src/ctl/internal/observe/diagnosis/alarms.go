@@ -20,6 +20,10 @@ func (an *analyzer) checkQuota(m *Line) {
 	if !m.Full() || an.facts.hasAlarm(pb.AlarmType_NOSPACE) {
 		return
 	}
+	if an.facts.IgnoreQuota {
+		an.addNote("ignoring that the database on " + m.name() + " is close to its quota")
+		return
+	}
 	step := an.spaceAdvice(s, an.commandAt(m.Endpoint, true, "defrag", longTimeoutFlag))
 	if isHollow(s) && m.Listed.GetIsLearner() {
 		step = "A learner rejects requests to defragment; restart it with --auto-defrag, or promote it first."
@@ -33,6 +37,14 @@ func isHollow(s *pb.StatusResponse) bool {
 	return s.GetDbSizeQuota() > 0 && s.DbSizeInUse < s.DbSizeQuota/2
 }
 
+// hasLittleHistory reports whether a compaction is known to free less than a tenth of the data.
+func (f Facts) hasLittleHistory() bool {
+	return slices.ContainsFunc(f.Members, func(m Member) bool {
+		total := m.Space.GetTotal()
+		return total.GetHistoryBytes() < (total.GetLiveBytes()+total.GetHistoryBytes())/10
+	})
+}
+
 // spaceAdvice says how to bring a database below its quota. defrag is the command that defragments it, which keeps the history.
 func (an *analyzer) spaceAdvice(s *pb.StatusResponse, defrag string) string {
 	switch {
@@ -40,6 +52,9 @@ func (an *analyzer) spaceAdvice(s *pb.StatusResponse, defrag string) string {
 		return "Reclaim the unused space with " + defrag + "."
 	case an.facts.Read != "":
 		return "Raise --quota-backend-bytes, or compact once the cluster has a quorum."
+	case an.facts.hasLittleHistory() && !an.facts.Compacted:
+		return fmt.Sprintf("Current keys fill it, and there is little history to discard. Raise --quota-backend-bytes, or delete keys and then run %s.",
+			an.command("reclaim"))
 	case an.facts.Compacted:
 		return fmt.Sprintf("The history is already compacted, so raise --quota-backend-bytes, or delete keys and then run %s.", an.command("reclaim"))
 	}
@@ -68,7 +83,11 @@ func (an *analyzer) checkAlarms() {
 			an.addReason(Degraded, "%s has raised an unknown alarm (%v). Check its server log.", name, a.GetAlarm())
 		}
 	}
-	if an.facts.hasAlarm(pb.AlarmType_NOSPACE) {
+	switch {
+	case !an.facts.hasAlarm(pb.AlarmType_NOSPACE):
+	case an.facts.IgnoreQuota:
+		an.addNote("ignoring a NOSPACE alarm, which blocks writes")
+	default:
 		an.reportNoSpace(noSpace)
 	}
 }

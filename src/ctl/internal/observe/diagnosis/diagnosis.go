@@ -16,7 +16,7 @@ type Verdict int
 
 // The verdicts.
 const (
-	// Healthy: no problem was found. There may still be a finding about a learner that would add no fault tolerance.
+	// Healthy: no problem was found. There may still be a finding that is no reason to postpone a restart.
 	Healthy Verdict = iota
 	// Degraded: all requests are served, but something needs attention.
 	Degraded
@@ -67,6 +67,10 @@ type Facts struct {
 	Leaderless []Member
 	// Unprivileged is true if the user lacks the root role, which most suggested commands need.
 	Unprivileged bool
+	// Now is when the facts were gathered.
+	Now time.Time
+	// IgnoreQuota turns the findings about a full database and a NOSPACE alarm into notes, for a rolling restart that raises the quota.
+	IgnoreQuota bool
 	// Command returns a suggested command line with the given arguments. endpoint is a member that can serve the command, if there is
 	// one; if exact is true, no other member will do. Nil means quoinctl without credentials.
 	Command func(endpoint string, exact bool, args ...string) string
@@ -113,6 +117,8 @@ type Member struct {
 	Tasks string
 	// ShouldNotLead is "" unless a member reports that this one would hand over leadership.
 	ShouldNotLead HandoverReason
+	// Restart is nil if the member did not respond, or the cluster has no quorum.
+	Restart *Restart
 }
 
 // Conditions says for each code, such as "rejoining", whether a member is in that condition.
@@ -196,6 +202,7 @@ func Judge(f Facts) Report {
 			an.addNote(resize)
 		}
 	}
+	an.checkRestart()
 	an.checkCluster()
 	an.checkRollback()
 	for v := Unavailable; v >= Healthy; v-- {

@@ -45,6 +45,7 @@ type class struct {
 
 const (
 	replaceCertificate = "Members load a replaced file without a restart."
+	expiryLayout       = "2006-01-02 at 15:04 MST"
 	checkBothLogs      = "Check the server logs of both members."
 )
 
@@ -57,8 +58,11 @@ var classes = map[string]class{
 		"Issue a peer certificate whose SANs include the host of that member's peer URL. " + replaceCertificate, true},
 	"certificate-rejected": {"the peer rejects the member's certificate",
 		"Check the connecting member's --peer-cert-file against the other's --peer-trusted-ca-file, --peer-crl-file and --peer-cert-allowed-cn. " +
-			"The rejecting member's server log has the reason.", true},
-	"tls": {"the TLS handshake fails", "Compare the members' peer certificates and TLS settings. " + checkBothLogs, true},
+			"It needs the extended key usage clientAuth. The rejecting member's server log has the reason.", true},
+	"certificate-not-allowed": {"the name in the peer's certificate is not allowed",
+		"Issue a peer certificate that --peer-cert-allowed-cn and --peer-cert-allowed-hostname accept. " + replaceCertificate, true},
+	"tls": {"the TLS handshake fails",
+		"Compare the members' peer certificates and TLS settings. A peer certificate needs the usages serverAuth and clientAuth. " + checkBothLogs, true},
 	"scheme": {"only one side uses TLS",
 		"Use the same scheme, http or https, in that member's --listen-peer-urls and in its peer URL in the member list.", true},
 	"other-cluster": {"the peer belongs to another cluster",
@@ -301,7 +305,7 @@ func (an *analyzer) checkCertificates(level Verdict, connectionsFail bool) (foun
 			kind = "CA certificate"
 		}
 		an.addReason(level, "The peer %s of %s expired on %s, so new peer connections fail. Replace %s. %s", kind, strings.Join(holders[c], ", "),
-			c.NotAfter.UTC().Format("2006-01-02 at 15:04 MST"), cmp.Or(c.File, "the file in --peer-cert-file"), replaceCertificate)
+			c.NotAfter.UTC().Format(expiryLayout), cmp.Or(c.File, "the file in --peer-cert-file"), replaceCertificate)
 	}
 	return len(certificates) > 0
 }

@@ -36,7 +36,7 @@ func (an *analyzer) checkUsage(m *Line) {
 		}
 		an.addReason(Degraded, "%s For details, run %s.", text, an.command("top"))
 	}
-	if m.Space == nil {
+	if m.Space == nil || an.facts.IgnoreQuota {
 		return
 	}
 	if largest := top.LargestConsumer(m.Space); largest != "" {

@@ -13,8 +13,8 @@ const handshakeInterval = time.Minute
 func (p *Prober) Certificates(members []diagnosis.Member) map[uint64]time.Time {
 	expiries := map[uint64]time.Time{}
 	for _, m := range members {
-		if t := p.targets[m.Endpoint]; t != nil && t.expiry.Load() != nil {
-			expiries[m.Listed.GetID()] = *t.expiry.Load()
+		if t := p.targets[m.Endpoint]; t != nil && t.certificate.Load() != nil {
+			expiries[m.Listed.GetID()] = t.certificate.Load().NotAfter
 		}
 	}
 	return expiries
@@ -23,5 +23,5 @@ func (p *Prober) Certificates(members []diagnosis.Member) map[uint64]time.Time {
 // needsHandshake reports whether t should reconnect. Only a new handshake shows a new certificate, or one that locks out new clients
 // because it has expired. Closing a connection would abort a hash.
 func (p *Prober) needsHandshake(t *target) bool {
-	return t.expiry.Load() != nil && time.Since(t.dialed) >= handshakeInterval && p.hashes.running == nil
+	return t.certificate.Load() != nil && time.Since(t.dialed) >= handshakeInterval && p.hashes.running == nil
 }

@@ -19,6 +19,9 @@ import (
 // policy, and the trailer that has them. etcd and proxies ignore it.
 const statusDetailsKey = "quoin-status-details-bin"
 
+// restartCheck is the value of that metadata which also asks what would fail at the next restart. Older versions ignore the value.
+const restartCheck = "restart"
+
 // details is a member's report. It is zero if the member gave none.
 type details struct {
 	member     uint64
@@ -31,13 +34,18 @@ type details struct {
 	disk       *diagnosis.SlowDisk
 	outvoted   *diagnosis.Outvoted
 	tasks      string
+	restart    *diagnosis.Restart
 }
 
 // statusWithDetails uses the client's only connection, which records why connecting failed. A call that fails may still have a report.
 func statusWithDetails(ctx context.Context, c *client.Client, opts ...grpc.CallOption) (*client.StatusResponse, details, error) {
+	return statusWith(ctx, c, "1", opts...)
+}
+
+func statusWith(ctx context.Context, c *client.Client, asked string, opts ...grpc.CallOption) (*client.StatusResponse, details, error) {
 	var trailer metadata.MD
 	status, err := pb.NewMaintenanceClient(c.ActiveConnection()).Status(
-		metadata.AppendToOutgoingContext(ctx, statusDetailsKey, "1"), &pb.StatusRequest{}, append(opts, grpc.Trailer(&trailer))...)
+		metadata.AppendToOutgoingContext(ctx, statusDetailsKey, asked), &pb.StatusRequest{}, append(opts, grpc.Trailer(&trailer))...)
 	if err != nil {
 		err = client.ContextError(ctx, err)
 	}
@@ -53,6 +61,7 @@ func parseDetails(trailer []string) (report details) {
 		Disk            *diagnosis.SlowDisk
 		Outvoted        diagnosis.Outvoted
 		Tasks           []string
+		Restart         *diagnosis.Restart
 		ClusterVersion  string `json:"cluster_version"`
 		HoldsVersion    bool   `json:"holds_version"`
 		Conditions      *diagnosis.Conditions
@@ -72,6 +81,7 @@ func parseDetails(trailer []string) (report details) {
 	report.member, report.policy = document.Member, &diagnosis.SpacePolicy{AutoDefrag: document.AutoDefrag, QuotaCompaction: document.QuotaCompaction}
 	report.conditions, report.resize = document.Conditions, oneLine(document.Resize)
 	report.setup, report.disk = document.Setup, document.Disk
+	report.restart = cleanRestart(document.Restart)
 	report.tasks = oneLine(strings.Join(document.Tasks, "; "))
 	report.software = diagnosis.Software{
 		Implementation: "quoin", Version: oneLine(document.Product),

@@ -27,7 +27,7 @@ func describe(listed []*client.Member, answers []probeResult) (members []diagnos
 				found.Setup, found.Disk, found.Outvoted = ans.details.setup, ans.details.disk, ans.details.outvoted
 				found.Tasks = ans.details.tasks
 			case ans.status == nil:
-				found.Trouble = explainTransport(ans.err)
+				found.Trouble = withoutSchemeGuess(explainTransport(ans.err), m)
 			case slices.ContainsFunc(listed, func(other *client.Member) bool { return ans.isFrom(other) && ans.isAt(other) }):
 				found.Trouble = fmt.Sprintf("it shares the client URL %s with %s", ans.endpoint, oneLine(ans.name()))
 			default:
@@ -38,6 +38,18 @@ func describe(listed []*client.Member, answers []probeResult) (members []diagnos
 	}
 	slices.SortStableFunc(members, func(a, b diagnosis.Member) int { return strings.Compare(a.Listed.Name, b.Listed.Name) })
 	return members
+}
+
+// withoutSchemeGuess removes the client's guess that a closed connection is due to the scheme, unless m advertises the suggested one.
+// A port mapping or a TCP proxy also closes the connection if the member behind it has crashed.
+func withoutSchemeGuess(trouble string, m *client.Member) string {
+	for _, scheme := range []string{"http://", "https://"} {
+		advertised := slices.ContainsFunc(m.ClientURLs, func(u string) bool { return strings.HasPrefix(u, scheme) })
+		if !advertised && strings.HasPrefix(trouble, "the connection was closed") {
+			trouble = strings.Replace(trouble, " (try "+scheme+")", "", 1)
+		}
+	}
+	return trouble
 }
 
 // uncovered returns the client URLs that were not probed, of the members that have not responded. Several members may share a URL.

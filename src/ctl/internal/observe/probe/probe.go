@@ -8,7 +8,8 @@
 // After the read, a round tests writes (quorum.go), compares the members' revisions (revisions.go) and hashes (hashes.go), and finds the
 // top consumers (usage.go). The causes of an outage come from the members' reports on their peer connections (details.go) and from their certificates
 // (peercertificates.go). If a lost quorum prevents the login, a round gathers what members report to any client (leaderless.go).
-// The members' metrics say which of them should not lead (handover.go).
+// The members' metrics say which of them should not lead (handover.go). Meanwhile, the members check what would fail at their next
+// restart (restart.go), and the round tries the listed URLs that it has not needed (listedurls.go).
 package probe
 
 import (
@@ -44,6 +45,7 @@ type Prober struct {
 	discovered []string           // client URLs of the members that the configured endpoints do not cover
 	clusterID  uint64
 	hashes     hashState
+	restarts   restartState
 	lastRound  time.Time
 	warm       bool
 }
@@ -132,6 +134,7 @@ func (p *Prober) discover(examine func(*diagnosis.Facts)) (f diagnosis.Facts, er
 func (p *Prober) examine(f *diagnosis.Facts) {
 	reader, latency := p.probeQuorum(f)
 	p.awaitLinks(f)
+	p.startRestartChecks(f)
 	p.probeEtcdLinks(f)
 	p.probeHandovers(f)
 	p.probePeerCertificates(f)
@@ -139,6 +142,7 @@ func (p *Prober) examine(f *diagnosis.Facts) {
 	f.Conflict = p.compareRevisions(replicas, reader, latency)
 	p.compareHashes(f, replicas)
 	p.probeUsage(f)
+	p.finishRestartChecks(f)
 	f.Unprivileged = slices.ContainsFunc(f.Members, p.denies)
 }
 

@@ -3,6 +3,7 @@ package probe
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"slices"
 	"sync/atomic"
@@ -38,14 +39,14 @@ type probeResult struct {
 	foreign  bool // the response comes from another cluster than the probed one
 }
 
-// target is the connection to one endpoint. Background goroutines use only endpoint and expiry.
+// target is the connection to one endpoint. Background goroutines use only endpoint and certificate.
 type target struct {
-	endpoint string
-	client   *client.Client // nil until needed
-	last     *call
-	dialed   time.Time
-	noUsage  error                     // why this connection is not asked for its usage again; a denial would be audited in every round
-	expiry   atomic.Pointer[time.Time] // of the certificate in the latest handshake
+	endpoint    string
+	client      *client.Client // nil until needed
+	last        *call
+	dialed      time.Time
+	noUsage     error                            // why this connection is not asked for its usage again; a denial would be audited in every round
+	certificate atomic.Pointer[x509.Certificate] // of the latest handshake
 
 	peerCertificates peerCertificates
 }
@@ -137,7 +138,7 @@ func (t *target) query(ctx context.Context, c *client.Client) probeResult {
 	status, report, err := statusWithDetails(ctx, c, grpc.Peer(&member))
 	took := time.Since(start)
 	if info, ok := member.AuthInfo.(credentials.TLSInfo); ok && len(info.State.PeerCertificates) > 0 {
-		t.expiry.Store(&info.State.PeerCertificates[0].NotAfter)
+		t.certificate.Store(info.State.PeerCertificates[0])
 	}
 	if err != nil {
 		return probeResult{took: took, err: failureCause(c, err)}
