@@ -32,11 +32,18 @@ type Reader struct {
 // New returns a Reader of the keys with the prefix ("" = all) at the revision (0 = the latest when the first page is read). opts
 // apply to every request. They must not change the range, the order or the limit.
 func New(get Get, prefix string, revision int64, opts ...client.OpOption) *Reader {
-	r := &Reader{get: get, opts: opts, next: "\x00", end: "\x00", revision: revision, limit: firstKeys}
-	if prefix != "" {
-		r.next, r.end = prefix, client.GetPrefixRangeEnd(prefix)
+	if prefix == "" {
+		return NewRange(get, "\x00", "\x00", revision, opts...)
 	}
-	return r
+	return NewRange(get, prefix, client.GetPrefixRangeEnd(prefix), revision, opts...)
+}
+
+// NewRange is like New, for the keys from key up to but not including end. An end of "\x00" means no upper bound, and "" means only key.
+func NewRange(get Get, key, end string, revision int64, opts ...client.OpOption) *Reader {
+	if end == "" {
+		end = key + "\x00"
+	}
+	return &Reader{get: get, opts: opts, next: key, end: end, revision: revision, limit: firstKeys}
 }
 
 // Next returns the next page, which may be empty, or io.EOF after the last. A page's Count includes its own and all later keys.
