@@ -23,3 +23,20 @@ func Bytes(n uint64) string {
 	}
 	return fmt.Sprintf("%.0f %s", value, units[unit])
 }
+
+// Number formats an integer that is not negative with commas between the thousands.
+func Number(n any) string {
+	digits := fmt.Sprint(n)
+	for i := len(digits) - 3; i > 0; i -= 3 {
+		digits = digits[:i] + "," + digits[i:]
+	}
+	return digits
+}
+
+// Count formats a number of things whose plural ends in s: "1 key", "3,002 keys".
+func Count(n any, noun string) string {
+	if Number(n) != "1" {
+		noun += "s"
+	}
+	return Number(n) + " " + noun
+}
