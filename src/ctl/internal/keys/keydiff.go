@@ -1,4 +1,5 @@
-// Package keys works on keys at the client: it compares revisions, builds trees, explains permissions and parses transactions.
+// Package keys works on keys at the client: it compares revisions, undoes changes, exports and imports ranges, builds trees,
+// explains permissions and parses transactions.
 package keys
 
 import (
@@ -97,3 +98,19 @@ func (c *cursor) peek(ctx context.Context) (*mvccpb.KeyValue, error) {
 }
 
 func (c *cursor) advance() { c.page = c.page[1:] }
+
+// seek returns the key, or nil if it does not exist. Successive calls must pass ascending keys. Pages before key are not read.
+func (c *cursor) seek(ctx context.Context, key []byte) (*mvccpb.KeyValue, error) {
+	for {
+		if len(c.page) == 0 && string(key) != "\x00" { // Skip takes that key for the end of the key space
+			c.reader.Skip(string(key))
+		}
+		kv, err := c.peek(ctx)
+		if kv == nil || bytes.Compare(kv.Key, key) > 0 {
+			return nil, err
+		}
+		if c.advance(); bytes.Equal(kv.Key, key) {
+			return kv, nil
+		}
+	}
+}

@@ -1,0 +1,86 @@
+package keys
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"unicode/utf8"
+
+	"quoin.dev/pkg/input"
+)
+
+const recordForm = `{"key":"a","value":"b"}`
+
+// An objectReader splits text into JSON objects. It accepts what editors and jq make of JSON Lines: a byte-order mark, UTF-16,
+// CRLF, blank lines, indented objects, and an array of them.
+type objectReader struct {
+	in      *bufio.Reader
+	limit   input.Limit // for one object, with the space before it
+	line    int64
+	inArray bool
+	object  []byte
+}
+
+func newObjectReader(r io.Reader, limit input.Limit) *objectReader {
+	return &objectReader{in: bufio.NewReaderSize(input.NewTextReader(bufio.NewReader(r)), 64<<10), limit: limit, line: 1}
+}
+
+// next returns an object, which is valid until the next call, and the line where it begins. At the end it returns io.EOF.
+func (r *objectReader) next() (object []byte, line int64, err error) {
+	r.object, line = r.object[:0], r.line
+	var depth int
+	var inString, escaped bool
+	for size := int64(1); ; size++ {
+		b, err := r.in.ReadByte()
+		switch {
+		case errors.Is(err, io.EOF) && (depth > 0 || r.inArray):
+			return nil, line, fmt.Errorf("line %d is incomplete, so the file is truncated; export or copy it again", line)
+		case err != nil:
+			return nil, line, err
+		case size > r.limit.Bytes:
+			return nil, line, fmt.Errorf("line %d is %w", line, &input.TooLargeError{Limit: r.limit})
+		case b == 0:
+			return nil, line, fmt.Errorf("line %d has a NUL byte, as in UTF-16 or binary data; import reads the text that export writes", r.line)
+		case b == '\n' && inString:
+			return nil, line, fmt.Errorf(`line %d ends inside a string; close it with ", or write a line break as \n`, r.line)
+		case b == '\n':
+			r.line++
+		}
+		if depth == 0 && b != '{' {
+			if line = r.line; !r.separates(b) {
+				return nil, line, fmt.Errorf("line %d is not of the form %s", line, recordForm)
+			}
+			continue
+		}
+		r.object = append(r.object, b)
+		switch {
+		case escaped:
+			escaped = false
+		case inString:
+			escaped, inString = b == '\\', b != '"'
+		case b == '"':
+			inString = true
+		case b == '{':
+			depth++
+		case b == '}':
+			depth--
+		}
+		if depth > 0 {
+			continue
+		}
+		if !utf8.Valid(r.object) {
+			return nil, line, fmt.Errorf("line %d is not UTF-8; save the text as UTF-8", line)
+		}
+		return r.object, line, nil
+	}
+}
+
+// separates reports whether b may stand between two objects.
+func (r *objectReader) separates(b byte) bool {
+	if b == '[' && !r.inArray || b == ']' && r.inArray {
+		r.inArray = !r.inArray
+		return true
+	}
+	return b == ' ' || b == '\t' || b == '\r' || b == '\n' || b == ',' && r.inArray
+}
