@@ -7,15 +7,9 @@ import (
 	"strings"
 
 	"quoin.dev/client"
+	"quoin.dev/ctl/internal/keys"
 	"quoin.dev/ctl/internal/valueview"
 )
-
-// A write puts or deletes a key, provided that its last change is the one that the user saw. An existing key keeps its lease.
-type write struct {
-	key, value string
-	delete     bool
-	seen       int64 // 0 = the key did not exist
-}
 
 func (r *request) commit(conditions []client.Cmp, ops ...client.Op) error {
 	ctx, cancel := r.call()
@@ -27,52 +21,36 @@ func (r *request) commit(conditions []client.Cmp, ops ...client.Op) error {
 	return err
 }
 
-func (r *request) commitWrites(writes ...write) error {
-	var conditions []client.Cmp
-	var ops []client.Op
-	for _, w := range writes {
-		conditions = append(conditions, client.Compare(client.ModRevision(w.key), "=", w.seen))
-		switch {
-		case w.delete:
-			ops = append(ops, client.OpDelete(w.key))
-		case w.seen != 0:
-			ops = append(ops, client.OpPut(w.key, w.value, client.WithIgnoreLease()))
-		default:
-			ops = append(ops, client.OpPut(w.key, w.value))
-		}
-	}
-	return r.commit(conditions, ops...)
-}
-
-// prepareWrite takes the key and the revision that the user saw from the request.
-func (r *request) prepareWrite(w write, notes ...string) (*change, error) {
-	w.key, w.seen = r.keyParam("key"), r.number("seen")
-	now, err := r.lookup(w.key, 0)
+// prepareWrite takes the key and the revision that the user saw from the request. An existing key keeps its lease.
+func (r *request) prepareWrite(w keys.Write, notes ...string) (*change, error) {
+	w.Key, w.Seen = r.keyParam("key"), r.number("seen")
+	now, err := r.lookup(w.Key, 0)
 	verb := "Change "
 	switch {
 	case err != nil:
 		return nil, err
-	case now != nil && w.seen == 0:
+	case now != nil && w.Seen == 0:
 		return nil, errors.New("the key already exists; open it to edit it")
-	case now.GetModRevision() != w.seen:
+	case now.GetModRevision() != w.Seen:
 		return nil, errConflict
-	case now == nil && w.delete:
+	case now == nil && w.Delete:
 		return nil, errors.New("the key is already deleted")
-	case w.delete:
+	case w.Delete:
 		verb = "Delete "
 	case now == nil:
 		verb = "Create "
-	case string(now.Value) == w.value:
+	case string(now.Value) == w.Value:
 		return nil, errors.New("the key already has this value")
 	case now.Lease != 0:
 		notes = append(notes, fmt.Sprintf("The key keeps its lease %x.", now.Lease))
 	}
 	if now != nil {
-		notes = append(notes, fmt.Sprintf("This is applied only if the key has not changed since revision %d.", w.seen))
+		w.Lease = now.Lease
+		notes = append(notes, fmt.Sprintf("This is applied only if the key has not changed since revision %d.", w.Seen))
 	}
 	c := &change{
-		Title: verb + label(w.key), Notes: notes, Diff: valueview.Diff(now.GetValue(), []byte(w.value)), Command: r.writeCommands([]write{w}),
-		apply: func(_ context.Context, r *request) error { return r.commitWrites(w) }, next: r.link("key", "key", w.key),
+		Title: verb + label(w.Key), Notes: notes, Diff: valueview.Diff(now.GetValue(), []byte(w.Value)), Command: r.writeCommands([]keys.Write{w}),
+		apply: func(_ context.Context, r *request) error { return r.commit([]client.Cmp{w.Guard()}, w.Op()) }, next: r.link("key", "key", w.Key),
 	}
 	c.warnOfWrite(w, now.GetValue(), false)
 	return c, nil
@@ -85,10 +63,10 @@ func (r *request) preparePut() (_ *change, err error) {
 			return nil, fmt.Errorf("value: %w", err)
 		}
 	}
-	return r.prepareWrite(write{value: value})
+	return r.prepareWrite(keys.Write{Value: value})
 }
 
-func (r *request) prepareDelete() (*change, error) { return r.prepareWrite(write{delete: true}) }
+func (r *request) prepareDelete() (*change, error) { return r.prepareWrite(keys.Write{Delete: true}) }
 
 // prepareRestore puts the value that a key had at a revision.
 func (r *request) prepareRestore() (*change, error) {
@@ -101,9 +79,16 @@ func (r *request) prepareRestore() (*change, error) {
 	}
 	notes := []string{fmt.Sprintf("This restores the value from revision %d as a new version.", then.ModRevision)}
 	if then.Lease != 0 && r.number("seen") == 0 {
-		notes = append(notes, "The key had a lease at that revision. It is restored without one, and will not expire.")
+		exists, err := r.store().LeaseExists(r.ctx, then.Lease)
+		if err != nil {
+			return nil, err
+		}
+		if !exists {
+			return nil, fmt.Errorf("the key's lease %x no longer exists, so the restored key would never expire; create a new key if you want that", then.Lease)
+		}
+		notes = append(notes, fmt.Sprintf("The key gets its lease %x back.", then.Lease))
 	}
-	return r.prepareWrite(write{value: string(then.Value)}, notes...)
+	return r.prepareWrite(keys.Write{Value: string(then.Value), Lease: then.Lease}, notes...)
 }
 
 func (r *request) prepareDeletePrefix() (*change, error) {

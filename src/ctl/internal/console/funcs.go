@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"quoin.dev/ctl/internal/keys"
 	"quoin.dev/ctl/internal/valueview"
 	"quoin.dev/pkg/human"
 )
@@ -36,8 +37,8 @@ func (c *Console) templateFuncs() template.FuncMap {
 		"copyable": copyable,
 		"phrases":  phrases,
 		"kubernetesWarning": func(key string) string {
-			if belongsToKubernetes(key) {
-				return kubernetesWarning
+			if keys.BelongsToKubernetes(key) {
+				return keys.KubernetesWarning
 			}
 			return ""
 		},
@@ -89,7 +90,7 @@ func (c *Console) link(view string, pairs ...any) string {
 }
 
 func preview(value []byte) string {
-	text := cut(string(value[:min(len(value), previewBytes+1)]), previewBytes)
+	text := keys.Cut(string(value[:min(len(value), previewBytes+1)]), previewBytes)
 	if len(text) < len(value) {
 		text += "…"
 	}
@@ -97,17 +98,6 @@ func preview(value []byte) string {
 }
 
 // number groups the digits of an integer that is not negative.
-func number(n any) string {
-	digits := fmt.Sprint(n)
-	for i := len(digits) - 3; i > 0; i -= 3 {
-		digits = digits[:i] + "," + digits[i:]
-	}
-	return digits
-}
+func number(n any) string { return human.Number(n) }
 
-func count(n any, noun string) string {
-	if number(n) != "1" {
-		noun += "s"
-	}
-	return number(n) + " " + noun
-}
+func count(n any, noun string) string { return human.Count(n, noun) }

@@ -1,114 +1,120 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
+	"quoin.dev/api/mvccpb"
+	"quoin.dev/ctl/internal/keys"
 	"quoin.dev/ctl/internal/valueview"
+	"quoin.dev/pkg/input"
 )
 
-// A transaction of an import stays within the default limits of a member.
-const (
-	batchKeys  = 128
-	batchBytes = 512 << 10
-)
+// recordLimit lets a key take up a whole form.
+var recordLimit = input.Limit{What: "one key", Bytes: 32 << 20}
+
+// export writes a prefix as of one revision.
+func (r *request) export(w io.Writer) error {
+	return errorOf(keys.Export(r.ctx, r.reader(r.keyParam("prefix"), ""), w))
+}
 
 func (r *request) prepareImport() (*change, error) {
 	prefix := r.keyParam("prefix")
-	f, _, err := r.http.FormFile("file")
+	upload, _, err := r.http.FormFile("file")
 	if err != nil {
 		return nil, errors.New("choose a file")
 	}
-	defer f.Close()
-	file, err := io.ReadAll(f)
+	defer upload.Close()
+	file, err := keys.ReadFile(upload, keys.FileRules{Prefix: prefix, Record: recordLimit})
 	if err != nil {
 		return nil, err
 	}
-	writes, leased, err := parseImport(file, prefix)
-	if err != nil || len(writes) == 0 {
-		return nil, cmp.Or(err, errors.New("the file has no keys"))
+	defer file.Close()
+	var preview importPreview
+	options := keys.Options{Preview: preview.add, Reset: func() { preview = importPreview{} }, InMemory: true, StopAtConflict: true}
+	plan, err := keys.Import{Options: options, Overwrite: true}.Plan(r.ctx, r.store(), file)
+	if err != nil {
+		return nil, err
 	}
-	c := &change{next: r.link("keys", "prefix", prefix)}
-	if writes = r.compareImport(prefix, writes, c); len(writes) == 0 {
+	plan.Suspend()
+	switch {
+	case file.Keys == 0:
+		return nil, errors.New("the file has no keys")
+	case plan.Writes() == 0 && plan.Skipped == 0:
 		return nil, errors.New("all keys in the file already exist with the same values")
+	case plan.Writes() == 0:
+		return nil, errors.New(describeSkipped(plan))
 	}
-	batches := batch(writes)
-	if len(batches) > 1 {
-		c.Notes = append(c.Notes, fmt.Sprintf("The import takes %d transactions. It stops if a key has changed since this preview.", len(batches)))
-	}
-	if leased > 0 {
-		c.Notes = append(c.Notes, "The file has "+count(leased, "key")+" with a lease. Keys that the import creates will not expire.")
-	}
-	c.Title, c.Command = "Import "+count(len(writes), "key"), r.writeCommands(batches...)
-	c.apply = func(_ context.Context, r *request) error { return r.applyImport(batches, int64(len(writes))) }
+	c := &preview.change
+	c.Title, c.next = "Import "+count(plan.Writes(), "key"), r.link("keys", "prefix", prefix)
+	c.Command = r.writeCommands(slices.Collect(slices.Chunk(preview.writes, keys.BatchKeys))...)
+	c.apply = func(_ context.Context, r *request) error { return r.applyImport(plan) }
+	c.describeImport(plan)
 	return c, nil
 }
 
-// compareImport returns the writes that change something, with the revisions that they replace, and describes them in c.
-func (r *request) compareImport(prefix string, writes []write, c *change) (needed []write) {
-	slices.SortFunc(writes, func(a, b write) int { return strings.Compare(a.key, b.key) })
-	total, overwritten := len(writes), 0
-	need := func(w write, before []byte) {
-		c.warnOfWrite(w, before, true)
-		if needed = append(needed, w); len(needed) <= previewKeys {
-			c.Diff = append(append(c.Diff, valueview.Line{Kind: "key", Text: label(w.key)}), valueview.Diff(before, []byte(w.value))...)
-		}
+// An importPreview collects what the page shows of the writes.
+type importPreview struct {
+	change
+	shown      int
+	writes     []keys.Write // until they are too long to be shown as a command
+	writeBytes int
+}
+
+func (p *importPreview) add(w keys.Write, now *mvccpb.KeyValue) {
+	p.warnOfWrite(w, now.GetValue(), true)
+	if p.shown < previewKeys {
+		p.shown++
+		p.Diff = append(p.Diff, valueview.Line{Kind: "key", Text: label(w.Key)})
+		p.Diff = append(p.Diff, valueview.Diff(now.GetValue(), []byte(w.Value))...)
 	}
-	reader := r.reader(prefix, "")
-	for kv := range r.scan(reader, new(scanned)) {
-		for ; len(writes) > 0 && writes[0].key <= string(kv.Key); writes = writes[1:] {
-			if w := writes[0]; w.key != string(kv.Key) {
-				need(w, nil)
-			} else if w.value != string(kv.Value) {
-				w.seen = kv.ModRevision
-				need(w, kv.Value)
-				overwritten++
-			}
-		}
-		if len(writes) == 0 {
-			break
-		}
-		reader.Skip(writes[0].key)
+	if p.writeBytes <= maxCommandBytes {
+		p.writes = append(p.writes, w)
+		p.writeBytes += len(w.Key) + len(w.Value)
 	}
-	for _, w := range writes {
-		need(w, nil)
-	}
-	if more := len(needed) - previewKeys; more > 0 {
+}
+
+func (c *change) describeImport(plan *keys.Plan) {
+	if more := plan.Writes() - previewKeys; more > 0 {
 		c.Diff = append(c.Diff, valueview.Line{Kind: "skipped", Text: count(more, "more key")})
 	}
 	c.Notes = append(c.Notes, fmt.Sprintf("%s new, %s overwritten, %s unchanged. Keys that are not in the file are kept.",
-		number(len(needed)-overwritten), number(overwritten), number(total-len(needed))))
-	return needed
-}
-
-func batch(writes []write) (batches [][]write) {
-	start, bytes := 0, 0
-	for i, w := range writes {
-		size := 2*len(w.key) + len(w.value) // the key is in the condition too
-		if bytes += size; i > start && (i-start == batchKeys || bytes > batchBytes) {
-			batches, start, bytes = append(batches, writes[start:i]), i, size
-		}
+		number(plan.Created), number(plan.Changed), number(plan.Unchanged)))
+	if plan.Writes() > 1 {
+		c.Notes = append(c.Notes, "The import may take several transactions. It stops if a key has changed since this preview.")
 	}
-	return append(batches, writes[start:])
+	if plan.Skipped > 0 {
+		c.Warnings = append(c.Warnings, describeSkipped(plan)+".")
+	}
 }
 
-func (r *request) applyImport(batches [][]write, total int64) error {
-	progress := scanned{Total: total}
-	for _, b := range batches {
-		if err := r.commitWrites(b...); err != nil {
-			if errors.Is(err, errConflict) {
-				err = errors.New("a key has changed since the preview")
-			}
-			return fmt.Errorf("stopped after %d of %d keys (%w); import the file again to continue", progress.Keys, total, err)
+// describeSkipped names the first keys that an import leaves out.
+func describeSkipped(plan *keys.Plan) string {
+	text, listed := "The import skips keys:", 0
+	_ = plan.EachSkipped(func(key string, why keys.Reason) error { // a plan in memory cannot fail
+		if listed++; listed <= previewKeys {
+			text += fmt.Sprintf(" %s (%s);", label(key), why)
 		}
-		if progress.Keys += int64(len(b)); r.due() {
-			r.fill("applied", progress)
+		return nil
+	})
+	return fmt.Sprintf("%s %s in all. `quoinctl import --without-leases` imports keys whose lease does not exist", text, number(listed))
+}
+
+func (r *request) applyImport(plan *keys.Plan) error {
+	defer plan.Close()
+	result, err := plan.Apply(r.ctx, r.store(), func(done int64) {
+		if r.due() {
+			r.fill("applied", scanned{Keys: done, Total: plan.Writes()})
 		}
+	})
+	switch {
+	case err != nil:
+		return fmt.Errorf("stopped after %d of %d keys (%w); import the file again to continue", result.Writes(), plan.Writes(), err)
+	case result.Skipped > plan.Skipped:
+		return fmt.Errorf("wrote %d of %d keys. %s", result.Writes(), plan.Writes(), describeSkipped(plan))
 	}
 	return nil
 }

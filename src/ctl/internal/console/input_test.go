@@ -1,7 +1,6 @@
 package console
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -30,37 +29,6 @@ func TestLongKeysExpire(t *testing.T) {
 	l.encode(key + "2")
 	if _, err := l.decode(first); err == nil {
 		t.Error("both keys are kept")
-	}
-}
-
-func TestParseImport(t *testing.T) {
-	const line = `{"key":"p/a","value":""}`
-	for file, want := range map[string]string{
-		"\ufeff" + line + "\r\n\r\n" + `{"key_base64":"cC9i","value":"x","lease":"7"}`: "[{p/a  false 0} {p/b x false 0}] 1 <nil>",
-
-		line + "\n\n" + line:     "line 3 repeats the key of line 1",
-		line + line:              "unexpected data after",
-		line[:15]:                "line 1 is not of the form",
-		`{"key":"q","value":""}`: "does not begin with p/",
-		`{"key":"p/a"}`:          `either "value"`,
-		`{"key":"","value":""}`:  "the key is empty",
-		`{"key":"p/","value":"eA==","version":1}`: "unknown field",
-	} {
-		if got := fmt.Sprint(parseImport([]byte(file), "p/")); !strings.Contains(got, want) {
-			t.Errorf("%q: got %s, want %s", file, got, want)
-		}
-	}
-}
-
-func TestBatchesStayWithinLimits(t *testing.T) {
-	writes := make([]write, 300)
-	writes[200].value = strings.Repeat("v", batchBytes+1)
-	var sizes []int
-	for _, b := range batch(writes) {
-		sizes = append(sizes, len(b))
-	}
-	if got := fmt.Sprint(sizes); got != "[128 72 1 99]" {
-		t.Error(got)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"unicode/utf8"
 
+	"quoin.dev/ctl/internal/keys"
 	"quoin.dev/ctl/internal/valueview"
 )
 
@@ -25,7 +26,7 @@ func (r *request) key() error {
 	text, err := valueview.Render(kv.GetValue(), format)
 	shown := text
 	if r.param("all") == "" {
-		shown = cut(text, shownValueBytes)
+		shown = keys.Cut(text, shownValueBytes)
 	}
 	r.show("key", data{
 		"Key": key, "KV": kv, "Revision": r.param("revision"), "Formats": formats, "Format": format, "Text": shown, "Cut": len(shown) < len(text),

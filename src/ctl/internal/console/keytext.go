@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"unicode/utf8"
 
+	"quoin.dev/ctl/internal/keys"
 	"quoin.dev/ctl/internal/valueview"
 )
 
@@ -20,32 +20,15 @@ func unquote(text string) (string, error) {
 	return plain, nil
 }
 
-// cut returns at most limit bytes of text. It does not split a character.
-func cut(text string, limit int) string {
-	if len(text) <= limit {
-		return text
-	}
-	for i := 1; i < utf8.UTFMax && !utf8.RuneStart(text[limit]); i++ {
-		limit--
-	}
-	return text[:limit]
-}
-
 const (
 	// maxKeyTextBytes is the longest key that is shown whole, and that goes into a link.
-	maxKeyTextBytes = 512
+	maxKeyTextBytes = keys.MaxLabelBytes
 	maxLongKeyBytes = 32 << 20
 	// handlePrefix is how no quoted key begins.
 	handlePrefix = `""long-`
 )
 
-// label returns a key or a name for display.
-func label(key string) string {
-	if len(key) > maxKeyTextBytes {
-		return fmt.Sprintf("%s… (%d bytes)", valueview.QuoteKey(cut(key, maxKeyTextBytes/4)), len(key))
-	}
-	return valueview.QuoteKey(key)
-}
+func label(key string) string { return keys.Label(key) }
 
 // longKeys remembers the most recently shown keys that are too long for a link. A key can have a megabyte.
 type longKeys struct {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"quoin.dev/client"
+	"quoin.dev/ctl/internal/keys"
 	"quoin.dev/pkg/sleep"
 )
 
@@ -37,7 +38,7 @@ func (r *request) leaseParam(name string) client.LeaseID {
 	return client.LeaseID(id)
 }
 
-func (r *request) readLeases(keys int, ids ...client.LeaseID) ([]lease, error) {
+func (r *request) readLeases(maxKeys int, ids ...client.LeaseID) ([]lease, error) {
 	return callEach(r, ids, func(ctx context.Context, id client.LeaseID) (lease, error) {
 		resp, err := r.client.TimeToLive(ctx, id, client.WithAttachedKeys())
 		if err != nil {
@@ -45,16 +46,16 @@ func (r *request) readLeases(keys int, ids ...client.LeaseID) ([]lease, error) {
 		}
 		slices.SortFunc(resp.Keys, bytes.Compare)
 		l := lease{resp, len(resp.Keys), sha256.Sum256(fmt.Appendf(nil, "%q", resp.Keys)), false}
-		l.kubernetes = slices.ContainsFunc(resp.Keys, func(key []byte) bool { return belongsToKubernetes(string(key)) })
-		l.Keys = slices.Clone(l.Keys[:min(keys, l.KeyCount)])
+		l.kubernetes = slices.ContainsFunc(resp.Keys, func(key []byte) bool { return keys.BelongsToKubernetes(string(key)) })
+		l.Keys = slices.Clone(l.Keys[:min(maxKeys, l.KeyCount)])
 		return l, nil
 	})
 }
 
 // followLeases keeps the remaining times current.
-func (r *request) followLeases(template string, keys int, ids ...client.LeaseID) error {
+func (r *request) followLeases(template string, maxKeys int, ids ...client.LeaseID) error {
 	for len(ids) > 0 {
-		leases, err := r.readLeases(keys, ids...)
+		leases, err := r.readLeases(maxKeys, ids...)
 		if err != nil {
 			return err
 		}

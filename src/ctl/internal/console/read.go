@@ -5,25 +5,20 @@ import (
 	"errors"
 	"io"
 	"iter"
-	"slices"
 	"sync"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"quoin.dev/api/mvccpb"
 	"quoin.dev/client"
 	"quoin.dev/client/pages"
+	"quoin.dev/ctl/internal/keys"
 )
 
-// get shortens a page that exceeds maxResponseBytes, which happens where large values follow small ones.
 func (r *request) get(ctx context.Context, key string, opts ...client.OpOption) (*client.GetResponse, error) {
-	for limit := client.OpGet(key, opts...).Limit(); ; limit /= 8 {
-		page, err := r.getPage(ctx, key, append(slices.Clip(opts), client.WithLimit(limit))...)
-		if status.Code(err) != codes.ResourceExhausted || limit < 8 {
-			return page, err
-		}
-	}
+	return keys.Shorten(r.getPage)(ctx, key, opts...)
+}
+
+func (r *request) store() *keys.Store {
+	return &keys.Store{Client: r.client, Timeout: r.Timeout, Get: r.get}
 }
 
 // lookup returns a key at a revision (0 = now), or nil.
