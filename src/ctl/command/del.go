@@ -2,14 +2,18 @@ package command
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"quoin.dev/api/mvccpb"
 	"quoin.dev/client"
+	"quoin.dev/ctl/internal/keys"
 	"quoin.dev/ctl/printer"
 	"quoin.dev/pkg/cli"
+	"quoin.dev/pkg/human"
 	"quoin.dev/pkg/plain"
 )
 
@@ -56,21 +60,27 @@ func (f *delFlags) op(a *app, args []string) (client.Op, error) {
 
 func (a *app) delCommand() *cobra.Command {
 	var f delFlags
+	var dryRun bool
 	cmd := &cobra.Command{
 		Use:     "del [options] <key> [range_end]",
 		GroupID: groupKV,
 		Short:   "Delete a key or a range of keys",
 		Long: "Delete a key, or the keys from <key> up to but not including [range_end], and print the number of\n" +
-			"deleted keys.",
+			"deleted keys. To take a deletion back, see `" + a.Name + " undo`.",
 		Example: cli.Examples(a.Name,
 			"del greeting",
 			"del --prefix session/ --prev-kv",
+			"del --prefix session/ --dry-run",
 			"del --range a b"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			f.asRange = f.asRange || dryRun
 			op, err := f.op(a, args)
 			if err != nil {
 				return err
+			}
+			if dryRun {
+				return a.previewDelete(cmd, keys.Range{Key: string(op.KeyBytes()), End: string(op.RangeBytes())}, f.prevKV)
 			}
 			return a.call(cmd, func(ctx context.Context, c *client.Client, out printer.Printer) error {
 				resp, err := c.Do(ctx, op)
@@ -82,5 +92,36 @@ func (a *app) delCommand() *cobra.Command {
 		},
 	}
 	f.register(cmd.Flags())
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list the keys as diff does, and delete nothing"+cli.NotInEtcdMark)
 	return cmd
+}
+
+// previewDelete lists the keys that a deletion would remove. The count goes to stderr, so that stdout has only the list.
+func (a *app) previewDelete(cmd *cobra.Command, r keys.Range, values bool) error {
+	flush := a.bufferOutput()
+	s, err := a.openKeys(cmd)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	var opts []client.OpOption
+	if !values {
+		opts = append(opts, client.WithKeysOnly())
+	}
+	count, kubernetes := 0, false
+	line := a.progress(func(time.Duration) string { return human.Count(s.store.Read.Load(), "key") + " read" })
+	err = keys.Each(s.ctx, s.store.Reader(r, 0, opts...), func(kv *mvccpb.KeyValue) error {
+		count++
+		kubernetes = kubernetes || keys.BelongsToKubernetes(string(kv.Key))
+		return outputError(s.out.Difference(keys.Change{Old: kv}, values))
+	})
+	line.Stop()
+	if err := errors.Join(err, flush()); err != nil {
+		return s.failure(err)
+	}
+	if kubernetes {
+		cli.PrintWarning(a.Stderr, "%s", keys.KubernetesWarning)
+	}
+	plain.Fprintf(a.Stderr, "This would delete %s. This is a dry run; nothing was changed.\n", human.Count(count, "key"))
+	return nil
 }

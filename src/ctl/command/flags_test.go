@@ -21,6 +21,7 @@ type flagSpec struct {
 // beyond are the flags that commands of etcdctl have here only.
 var beyond = map[string][]string{
 	"global": {"context", "contexts-file", "password-file", "tls-server-name"},
+	"del":    {"dry-run"},
 	"get":    {"tree", "depth", "separator"},
 	"watch":  {"since"},
 }

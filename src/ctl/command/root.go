@@ -56,6 +56,7 @@ func (a *app) rootCommand() *cobra.Command {
 
 	root.AddCommand(
 		a.putCommand(), a.getCommand(), a.delCommand(), a.txnCommand(), a.compactionCommand(), cli.NotInEtcd(a.diffCommand()),
+		cli.NotInEtcd(a.undoCommand()), cli.NotInEtcd(a.exportCommand()), cli.NotInEtcd(a.importCommand()),
 		a.watchCommand(), a.leaseCommand(), a.lockCommand(), a.electCommand(),
 		cli.NotInEtcd(a.clusterStatusCommand()), cli.NotInEtcd(a.topCommand()),
 		a.endpointCommand(), a.memberCommand(), a.moveLeaderCommand(),

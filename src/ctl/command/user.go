@@ -15,6 +15,7 @@ import (
 func (a *app) userCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "user <subcommand>",
+		Aliases: []string{"u"}, // an unambiguous prefix in etcdctl, which has no undo command
 		GroupID: groupAuth,
 		Short:   "Manage users",
 	}

@@ -1,0 +1,151 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"quoin.dev/client"
+	"quoin.dev/ctl/internal/keys"
+	"quoin.dev/ctl/internal/operate/scratch"
+	"quoin.dev/ctl/internal/term"
+	"quoin.dev/pkg/cli"
+)
+
+// copyFlags name where undo reads revisions that the cluster has compacted.
+type copyFlags struct{ snapshot, backup, ageIdentity, timeline string }
+
+func (f *copyFlags) register(fs *pflag.FlagSet) {
+	fs.StringVar(&f.snapshot, "snapshot", "", "read compacted revisions from this snapshot file; needs quoinutl")
+	fs.StringVar(&f.backup, "backup", "", "read compacted revisions from the continuous backup at this path or URL; needs quoin-backup and quoinutl")
+	fs.StringVar(&f.ageIdentity, "age-identity", "", "with --backup, the file with its secret key; the default is QUOIN_BACKUP_AGE_IDENTITY")
+	fs.StringVar(&f.timeline, "timeline", "", "with --backup, the timeline to read if there are several")
+}
+
+// backupArguments returns the flags that quoin-backup gets.
+func (f *copyFlags) backupArguments() []string {
+	return slices.Concat(flagIfSet("age-identity", f.ageIdentity), flagIfSet("timeline", f.timeline))
+}
+
+func (f *copyFlags) arguments() []string {
+	return slices.Concat(flagIfSet("snapshot", f.snapshot), flagIfSet("backup", f.backup), f.backupArguments())
+}
+
+func flagIfSet(name, value string) []string {
+	if value == "" {
+		return nil
+	}
+	return []string{"--" + name + "=" + value}
+}
+
+// parseTime reads a time with a zone, a local time, or how long ago it was.
+func parseTime(text string) (at time.Time, ok bool) {
+	if ago, err := time.ParseDuration(text); err == nil && ago > 0 {
+		return time.Now().Add(-ago), true
+	}
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
+		if at, err := time.ParseInLocation(layout, strings.Replace(text, " ", "T", 1), time.Local); err == nil {
+			return at, true
+		}
+	}
+	return at, false
+}
+
+// An oldSnapshotError means that a snapshot ends before the revision that undo needs.
+type oldSnapshotError struct{ newest, needed int64 }
+
+func (e *oldSnapshotError) Error() string {
+	return fmt.Sprintf("the snapshot ends at revision %d, so it may lack changes up to revision %d", e.newest, e.needed)
+}
+
+// copies opens the snapshot, or states of the backup, when they are first needed.
+type copies struct {
+	app      *app
+	session  *keySession
+	flags    copyFlags
+	progress *term.Progress
+	opened   []*scratch.Source
+}
+
+// with returns a copy that has a revision.
+func (c *copies) with(_ context.Context, revision int64) (*keys.Store, error) {
+	has := func(s *scratch.Source) bool { return s.CompactRevision <= revision && revision <= s.Revision }
+	if !slices.ContainsFunc(c.opened, has) && (c.flags.backup != "" || len(c.opened) == 0) {
+		if _, err := c.open(revision, time.Time{}); err != nil {
+			return nil, err
+		}
+	}
+	if i := slices.IndexFunc(c.opened, has); i >= 0 {
+		return &keys.Store{Get: c.opened[i].KV.Get}, nil
+	}
+	last := c.opened[len(c.opened)-1]
+	if revision > last.Revision {
+		return nil, &oldSnapshotError{last.Revision, revision}
+	}
+	return nil, fmt.Errorf("revision %d is compacted in the copy too, which begins at revision %d; use an older one", revision, last.CompactRevision)
+}
+
+// firstAfter returns the first revision that the backup had not received at a time.
+func (c *copies) firstAfter(at time.Time) (int64, error) {
+	if at.After(time.Now()) {
+		return 0, cli.BadArgs(fmt.Sprintf("%s is in the future; check its time zone", at.Format(time.RFC3339)))
+	}
+	source, err := c.open(0, at)
+	if err != nil {
+		return 0, err
+	}
+	c.progress.Printf("The backup's last state before %s is revision %d, of %s.",
+		at.UTC().Format(time.RFC3339), source.Revision, source.Time.UTC().Format(time.RFC3339))
+	return source.Revision + 1, nil
+}
+
+func (c *copies) open(revision int64, at time.Time) (*scratch.Source, error) {
+	source, err := scratch.OpenSource(c.session.ctx, scratch.SourceOptions{
+		Snapshot: c.flags.snapshot, Backup: c.flags.backup, Revision: revision, At: at,
+		BackupFlags: c.flags.backupArguments(), Env: c.app.Env, Progress: c.progress.Detail,
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err := c.checkOrigin(source); err != nil {
+		c.release(source)
+		return nil, err
+	}
+	for _, warning := range source.Warnings {
+		c.progress.Printf("Warning: %s", warning)
+	}
+	c.opened = append(c.opened, source)
+	return source, nil
+}
+
+// checkOrigin refuses a copy of another cluster, in which the same revisions mean something else.
+func (c *copies) checkOrigin(source *scratch.Source) error {
+	ctx, cancel := context.WithTimeout(c.session.ctx, c.session.store.Timeout)
+	defer cancel()
+	list, err := c.session.store.Client.MemberList(ctx)
+	if err != nil {
+		return err
+	}
+	sharesMember := slices.ContainsFunc(list.Members, func(m *client.Member) bool { return slices.Contains(source.MemberIDs, m.ID) })
+	if sharesMember || source.ClusterID != 0 && source.ClusterID == list.Header.GetClusterId() {
+		return nil
+	}
+	return fmt.Errorf("%w: it has none of this cluster's members; to copy its keys anyway, restore it, and use export and import", keys.ErrOtherHistory)
+}
+
+func (c *copies) release(source *scratch.Source) {
+	if err := source.Close(); err != nil {
+		c.progress.Printf("Warning: the temporary copy of the backup may remain: %v", err)
+	}
+}
+
+func (c *copies) close() {
+	for _, source := range c.opened {
+		c.release(source)
+	}
+	c.opened = nil
+}
