@@ -1,0 +1,371 @@
+package e2e
+
+import (
+	"crypto/tls"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	"github.com/onsi/gomega/gbytes"
+
+	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/rpctypes"
+	"quoin.dev/client"
+	"quoin.dev/pkg/tlsfiles/certtest"
+	"quoin.dev/quoin/e2e/cluster"
+)
+
+const (
+	keysSkipped = 7
+	takeBack    = "To take these writes back"
+	continueIt  = "continue with"
+)
+
+var _ = Describe("quoinctl undo", func() {
+	var b *keyBench
+	BeforeEach(func() { b = startKeyBench(cluster.Options{Members: 1, Flags: []string{"--bcrypt-cost=4"}}) })
+
+	It("finds a deletion, reverts it except where keys were written since, and takes that back", essential, func() {
+		want := b.fill(30, 4, 128)
+		b.put("k/\xff\x1b", "\x00\xfe")
+		mistake := b.deletePrefix("k/")
+		b.put(numberedKey(1), "newer")
+		b.put(numberedKey(2), "deleted on purpose")
+		b.deletePrefix(numberedKey(2))
+		damaged := b.contents()
+		Expect(b.exits(0, "quoinctl undo --list")).To(MatchRegexp(`PREFIX\n%d +31 +0 +0 +k/\n.*quoinctl undo %[1]d\n`, mistake))
+		Expect(b.exits(0, "quoinctl undo %d --dry-run", mistake)).To(ContainSubstring("+ k/000029\n" + `+ "k/\xff\x1b"`))
+		Expect(b.exits(128, "quoinctl undo %d", mistake)).To(And(ContainSubstring("… and 9 more"), ContainSubstring("add --yes")))
+		Expect(b.contents()).To(Equal(damaged))
+
+		out := b.exits(keysSkipped, "quoinctl undo %d --yes", mistake)
+		Expect(out).To(ContainSubstring("! k/000001: skipped, written since\n! k/000002: skipped, written since\n"))
+		want[numberedKey(1)], want["k/\xff\x1b"] = "newer", "\x00\xfe"
+		delete(want, numberedKey(2))
+		Expect(b.contents()).To(Equal(want))
+		Expect(b.exits(keysSkipped, "%s", printedCommand(out, continueIt))).To(ContainSubstring("29 keys already in that state, 2 keys to skip"))
+		b.exits(0, "%s --yes", printedCommand(out, takeBack))
+		Expect(b.contents()).To(Equal(damaged))
+	})
+
+	It("reverts a range since a revision, and nothing outside it", func() {
+		b.put("a/changed", "old")
+		b.put("a/deleted", "old")
+		since := b.put("a/changed", "1")
+		b.write(client.OpPut("a/changed", "2"), client.OpDelete("a/deleted"), client.OpPut("a/created", ""), client.OpPut("b", "stays"))
+		Expect(b.exits(128, "quoinctl undo --since %d --prefix a/ --yes", since)).To(ContainSubstring("needs `--until`"))
+		Expect(b.exits(128, "quoinctl undo --since 10m --prefix a/")).To(ContainSubstring("add `--backup`"))
+		out := b.exits(0, "quoinctl undo --since %d --until head --prefix a/ --values --yes", since)
+		Expect(out).To(ContainSubstring("~ a/changed\n  - 2\n  + old\n- a/created\n+ a/deleted\n"))
+		Expect(b.contents()).To(Equal(keyValues{"a/changed": "old", "a/deleted": "old", "b": "stays"}))
+	})
+
+	It("keeps what was written between the revisions that it is given", func() {
+		first := b.write(client.OpPut("own", "1"), client.OpPut("shared", "1"))
+		b.write(client.OpPut("other", "2"), client.OpPut("shared", "2"))
+		last := b.write(client.OpPut("own", "3"), client.OpPut("shared", "3"))
+		Expect(b.exits(keysSkipped, "quoinctl undo %d,%d --yes", first, last)).NotTo(ContainSubstring("other"))
+		Expect(b.contents()).To(Equal(keyValues{"other": "2", "shared": "3"}))
+	})
+
+	It("asks on a terminal, warns about Kubernetes, and keeps what is written while it asks", func() {
+		for _, key := range []string{"a", "b", "c"} {
+			b.put("/registry/"+key, "old")
+		}
+		mistake := b.deletePrefix("/registry/")
+		user, program := terminal()
+		shown := gbytes.BufferReader(user)
+		answer := func(text string, meanwhile func()) int {
+			cmd := b.command("quoinctl undo %d", mistake)
+			cmd.Stdin, cmd.Stdout, cmd.Stderr = program, program, program
+			Expect(cmd.Start()).To(Succeed())
+			Eventually(shown, "60s").Should(gbytes.Say(`(?s)belong to Kubernetes.*Proceed\?`))
+			meanwhile()
+			Expect(user.WriteString(text)).Error().NotTo(HaveOccurred())
+			_ = cmd.Wait() // the caller checks the exit code
+			return cmd.ProcessState.ExitCode()
+		}
+		Expect(answer("n\n", func() {})).To(Equal(1))
+		Expect(b.contents()).To(BeEmpty())
+		Expect(answer("y\n", func() {
+			b.put("/registry/a", "newer")
+			b.put("/registry/b", "deleted on purpose")
+			b.deletePrefix("/registry/b")
+		})).To(Equal(keysSkipped))
+		Expect(b.contents()).To(Equal(keyValues{"/registry/a": "newer", "/registry/c": "old"}))
+	})
+
+	It("gives a key its lease back, or skips it", func() {
+		live, early, late := b.grant(), b.grant(), b.grant()
+		b.put("k/live", "", client.WithLease(live))
+		b.put("k/early", "", client.WithLease(early))
+		b.put("k/late", "", client.WithLease(late))
+		mistake := b.deletePrefix("k/")
+		Expect(b.Revoke(b.ctx, early)).Error().NotTo(HaveOccurred())
+		b.relay(&keyRelay{onTxn: func(n int64, forward func()) error {
+			if n == 1 {
+				Expect(b.Revoke(b.ctx, late)).Error().NotTo(HaveOccurred())
+			}
+			forward()
+			return nil
+		}})
+		Expect(b.exits(keysSkipped, "quoinctl undo %d --yes", mistake)).To(
+			ContainSubstring("! k/early: skipped, its lease does not exist\n! k/late: skipped, its lease does not exist\n"))
+		Expect(b.contents()).To(HaveLen(1))
+		Expect(b.leaseOf("k/live")).To(Equal(live))
+	})
+
+	It("leaves a key deleted that a client creates and deletes just before the transaction", func() {
+		want := b.fill(3, 4, 128)
+		mistake := b.deletePrefix("k/")
+		b.relay(&keyRelay{onTxn: func(n int64, forward func()) error {
+			if n == 1 {
+				b.put(numberedKey(1), "brief")
+				b.deletePrefix(numberedKey(1))
+			}
+			forward()
+			return nil
+		}})
+		Expect(b.exits(keysSkipped, "quoinctl undo %d --yes", mistake)).To(ContainSubstring("Done: 2 keys created, 1 key skipped."))
+		delete(want, numberedKey(1))
+		Expect(b.contents()).To(Equal(want))
+	})
+
+	It("settles transactions whose outcome is unknown, and can take them back", func() {
+		want := b.fill(400, 4, 128)
+		mistake := b.deletePrefix("k/")
+		var late func()
+		b.relay(&keyRelay{onTxn: func(n int64, forward func()) error {
+			switch n {
+			case 1: // applied, and then a client deletes one of its keys and changes another
+				forward()
+				b.write(client.OpDelete(numberedKey(0)), client.OpPut(numberedKey(1), "newer"))
+			case 2: // lost
+			case 4: // applied only just before its repetition
+				late = forward
+			case 5:
+				late()
+				fallthrough
+			default:
+				forward()
+				return nil
+			}
+			return rpctypes.ErrGRPCTimeout
+		}})
+		out := b.exits(0, "quoinctl undo %d --yes", mistake)
+		Expect(out).To(ContainSubstring("Done: 400 keys created."))
+		delete(want, numberedKey(0))
+		want[numberedKey(1)] = "newer"
+		Expect(b.contents()).To(Equal(want))
+		b.exits(keysSkipped, "%s --yes", printedCommand(out, takeBack))
+		Expect(b.contents()).To(Equal(keyValues{numberedKey(1): "newer"}))
+	})
+
+	It("finishes although the history is compacted while it writes", func() {
+		want := b.fill(300, 4, 128)
+		mistake := b.deletePrefix("k/")
+		b.relay(&keyRelay{onTxn: func(_ int64, forward func()) error {
+			b.compact()
+			forward()
+			return nil
+		}})
+		b.exits(0, "quoinctl undo %d --yes", mistake)
+		Expect(b.contents()).To(Equal(want))
+	})
+
+	It("writes nothing if the history is compacted while it compares", func() {
+		b.fill(300, 4, 128)
+		mistake := b.deletePrefix("k/")
+		compact := sync.OnceFunc(b.compact)
+		b.relay(&keyRelay{onRange: func(r *pb.RangeRequest) {
+			if string(r.Key) > numberedKey(100) {
+				compact()
+			}
+		}})
+		Expect(b.exits(1, "quoinctl undo %d --yes", mistake)).To(ContainSubstring("add --backup DESTINATION or --snapshot FILE"))
+		Expect(b.contents()).To(BeEmpty())
+	})
+
+	It("reads compacted revisions from a snapshot, and refuses one that is too old or foreign", func() {
+		other := startKeyBench(cluster.Options{Members: 1})
+		other.fill(6, 1, 1)
+		other.exits(0, "quoinctl snapshot save %s/foreign.db", b.dir)
+		b.put("k/first", "")
+		b.exits(0, "quoinctl snapshot save old.db")
+		want := b.fill(3, 4, 128)
+		b.exits(0, "quoinctl snapshot save new.db")
+		mistake := b.deletePrefix("k/")
+		b.put(numberedKey(0), "newer")
+		b.put("later", "")
+		b.compact()
+		Expect(b.exits(1, "quoinctl undo %d --yes --snapshot foreign.db", mistake)).To(ContainSubstring("another cluster"))
+		Expect(b.exits(1, "quoinctl undo %d --yes --snapshot old.db", mistake)).To(ContainSubstring("undo the revisions 3-%d instead", mistake))
+		Expect(b.exits(keysSkipped, "quoinctl undo %d --yes --snapshot new.db", mistake)).To(ContainSubstring("may be created again"))
+		maps.Copy(want, keyValues{"k/first": "", numberedKey(0): "newer", "later": ""})
+		Expect(b.contents()).To(Equal(want))
+	})
+
+	It("reverts everything since a time with a backup", func() {
+		want := b.fill(3, 4, 128)
+		b.exits(0, "quoin-backup once --to $PWD/backup --endpoints $ETCDCTL_ENDPOINTS")
+		since := time.Now().Format(time.RFC3339Nano)
+		b.deletePrefix("k/")
+		b.put("k/created", "")
+		b.compact()
+		b.exits(0, "quoinctl undo --since %s --until head --prefix k/ --backup $PWD/backup --yes", since)
+		Expect(b.contents()).To(Equal(want))
+	})
+
+	It("needs permission only for its range", func() {
+		want := b.fill(3, 4, 128)
+		mistake := b.deletePrefix("k/")
+		b.exits(0, "set -e; quoinctl user add root:long-enough; quoinctl user add app:long-enough; quoinctl role add app; "+
+			"quoinctl role grant-permission app readwrite k/ --prefix; quoinctl user grant-role app app; quoinctl auth enable")
+		Expect(b.exits(1, "quoinctl --user app:long-enough undo %d --yes", mistake)).To(ContainSubstring("permission denied"))
+		Expect(b.exits(0, "quoinctl --user app:long-enough undo %d --prefix k/ --yes", mistake)).NotTo(ContainSubstring("long-enough"))
+		b.exits(0, "quoinctl --user root:long-enough auth disable")
+		Expect(b.contents()).To(Equal(want))
+	})
+})
+
+var _ = Describe("quoinctl export and import", func() {
+	var b *keyBench
+	BeforeEach(func() {
+		b = startKeyBench(cluster.Options{Members: 1, Flags: []string{"--max-txn-ops=10", "--max-request-bytes=20000"}})
+	})
+
+	It("move keys exactly, within the limits of the members", essential, func() {
+		b.fill(100, 3000, 5)
+		b.put("k/\x00\xff", "\xfe\r\n")
+		want := b.contents()
+		b.put("outside", "")
+		b.exits(0, "quoinctl export --prefix k/ --output keys.jsonl && quoinctl export --prefix k/ | cmp - keys.jsonl")
+		b.deletePrefix("")
+		out := b.exits(0, "quoinctl import - --yes <keys.jsonl")
+		Expect(b.contents()).To(Equal(want))
+		b.exits(0, "%s --yes", printedCommand(out, takeBack))
+		Expect(b.contents()).To(BeEmpty())
+	})
+
+	It("overwrite keys and drop leases only on request", func() {
+		gone, kept := b.grant(), b.grant()
+		b.put("leased", "", client.WithLease(gone))
+		b.put("setting", "1")
+		b.exits(0, "quoinctl export --output keys.jsonl")
+		Expect(b.Revoke(b.ctx, gone)).Error().NotTo(HaveOccurred())
+		b.put("setting", "2", client.WithLease(kept))
+		Expect(b.exits(keysSkipped, "quoinctl import keys.jsonl --yes")).To(And(ContainSubstring("add --overwrite"), ContainSubstring("add --without-leases")))
+		Expect(b.contents()).To(Equal(keyValues{"setting": "2"}))
+		b.exits(0, "quoinctl import keys.jsonl --yes --overwrite --without-leases")
+		Expect(b.contents()).To(Equal(keyValues{"leased": "", "setting": "1"}))
+		Expect(b.leaseOf("setting")).To(Equal(kept))
+	})
+
+	It("write no key of a malformed, truncated or oversized file", func() {
+		b.fill(300, 4, 10)
+		b.exits(0, "quoinctl export --output keys.jsonl && quoinctl snapshot save snapshot.db")
+		b.deletePrefix("")
+		record := func(valueBytes int) string { return `{"key":"z","value":"` + strings.Repeat("v", valueBytes) + `"}` }
+		whole, err := os.ReadFile(filepath.Join(b.dir, "keys.jsonl"))
+		Expect(err).NotTo(HaveOccurred())
+		for _, c := range []struct {
+			file, want string
+			code       int
+		}{
+			{file: strings.TrimSuffix(string(whole), `{"quoin_export":"end"}`+"\n"), want: "truncated", code: 3},
+			{file: string(whole) + "oops", want: "line 303 is not of the form", code: 3},
+			{file: string(whole) + record(13<<20), want: "line 303 is larger than 12 MiB", code: 3},
+			{file: string(whole) + record(3<<20), want: "too large for one request", code: 1},
+			{file: string(whole) + record(20_000), want: "too large for one request", code: 1},
+		} {
+			Expect(os.WriteFile(filepath.Join(b.dir, "bad.jsonl"), []byte(c.file), 0o600)).To(Succeed())
+			Expect(b.exits(c.code, "quoinctl import bad.jsonl --yes")).To(ContainSubstring(c.want))
+		}
+		Expect(b.exits(3, "quoinctl import snapshot.db --yes")).To(ContainSubstring("undo --snapshot"))
+		Expect(b.exits(3, "quoinctl import /dev/zero --yes")).To(ContainSubstring("NUL byte"))
+		Expect(b.contents()).To(BeEmpty())
+		b.exits(0, "echo '%s' | quoinctl import - --yes", record(19_000))
+	})
+
+	It("start an export again after a compaction, and keep the old file if it fails", func() {
+		b.fill(300, 4, 10)
+		compact := sync.OnceFunc(b.compact)
+		b.relay(&keyRelay{onRange: func(r *pb.RangeRequest) {
+			if r.Revision != 0 {
+				compact()
+			}
+		}})
+		Expect(b.exits(0, "quoinctl export --output keys.jsonl && cp keys.jsonl copy")).To(ContainSubstring("Exported 300 keys"))
+		Expect(b.exits(1, "quoinctl export --rev 5 --output keys.jsonl")).To(ContainSubstring("the oldest available revision is"))
+		Expect(b.exits(0, "cmp keys.jsonl copy && ls")).To(Equal("copy\nkeys.jsonl\n"))
+	})
+
+	It("have a preview for del", func() {
+		want := b.fill(3, 1, 10)
+		Expect(b.exits(0, "quoinctl del --dry-run k/000000 k/000002")).To(HavePrefix("- k/000000\n- k/000001\nThis would delete 2 keys."))
+		Expect(b.exits(0, "quoinctl del --dry-run --prefix ''")).To(ContainSubstring("delete 3 keys"))
+		Expect(b.exits(0, "quoinctl del --dry-run --prev-kv k/000001")).To(HavePrefix("- k/000001\n  - 1\nThis would delete 1 key."))
+		Expect(b.contents()).To(Equal(want))
+	})
+})
+
+var _ = It("quoinctl undo restores 100,000 keys in bounded memory, with a certificate login", func() {
+	const count, maxResidentKiB = 100_000, 200 << 10
+	if proxied() {
+		Skip("a proxy does not pass a client's certificate on")
+	}
+	ca := certtest.New(GinkgoTB(), "ca")
+	root, leaf := ca.Issue("root"), ca.Issue("member")
+	secure := func() *tls.Config { return ca.ClientConfig(root) }
+	b := startKeyBench(cluster.Options{Members: 1, Secure: secure}, func(m *cluster.Member) {
+		for _, port := range []string{"", "peer-"} {
+			m.Extra = append(m.Extra, "--"+port+"cert-file="+leaf.Cert, "--"+port+"key-file="+leaf.Key,
+				"--"+port+"trusted-ca-file="+ca.CA(), "--"+port+"client-cert-auth")
+		}
+	})
+	b.env = append(b.env, "ETCDCTL_CACERT="+ca.CA(), "ETCDCTL_CERT="+root.Cert, "ETCDCTL_KEY="+root.Key)
+	b.exits(0, "quoinctl user add root --no-password && quoinctl auth enable")
+	want := b.fill(count, 1000, 128)
+	user, program := terminal()
+	shown := gbytes.BufferReader(user)
+	undo := func(source, arguments string) {
+		cmd := b.command("exec quoinctl undo --yes %s", arguments)
+		cmd.Stdout, cmd.Stderr = program, program
+		began := time.Now()
+		Expect(cmd.Start()).To(Succeed())
+		peakKiB := peakResidentKiB(cmd.Process.Pid)
+		Expect(cmd.Wait()).To(Succeed(), "%s", shown.Contents())
+		AddReportEntry("undo from "+source, fmt.Sprintf("%v, %d MiB", time.Since(began).Round(time.Millisecond), peakKiB>>10))
+		Expect(peakKiB).To(And(BeNumerically(">", 0), BeNumerically("<", maxResidentKiB)))
+		Eventually(shown).Should(gbytes.Say(`(?s)writing: [\d,]+ of 100,000 keys.*Done: 100,000 keys created`))
+		Expect(maps.Equal(b.contents(), want)).To(BeTrue())
+	}
+	mistake := b.deletePrefix("k/")
+	// etcd would need minutes to send this history in fragments.
+	Expect(b.exits(0, "timeout 60 quoinctl undo --list")).To(MatchRegexp(`\n%d +100,000 `, mistake))
+	undo("the history", fmt.Sprint(mistake))
+
+	b.compact()
+	b.exits(0, "quoin-backup once --to $PWD/backup --endpoints $ETCDCTL_ENDPOINTS")
+	mistake = b.deletePrefix("k/")
+	b.compact()
+	undo("a backup", fmt.Sprint(mistake, " --backup $PWD/backup"))
+})
+
+// peakResidentKiB follows a child until it exits. Its rusage would include the memory that it had before exec, which is this process's.
+func peakResidentKiB(pid int) (peak int) {
+	for range time.Tick(10 * time.Millisecond) {
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // without it, there is no figure
+		_, figure, running := strings.Cut(string(status), "VmHWM:")
+		if _, err := fmt.Sscan(figure, &peak); !running || err != nil {
+			break
+		}
+	}
+	return peak
+}
