@@ -395,7 +395,8 @@ func TestRefusedCredentials(t *testing.T) {
 // Secrets are set by variables, and may be misspelt there: what is shown of them is that they are set (CVE-2021-28235).
 func TestSecretsAreNotShown(t *testing.T) {
 	s := startServer(t)
-	env := []string{"ETCDCTL_USER=root", "ETCDCTL_PASSWORD=hidden1", "ETCDCTL_NEW_USER_PASSWORD=hidden2", "ETCDCTL_JWT_TOKEN=hidden3"}
+	env := []string{"ETCDCTL_USER=root", "ETCDCTL_PASSWORD=hidden1", "ETCDCTL_NEW_USER_PASSWORD=hidden2", "ETCDCTL_JWT_TOKEN=hidden3",
+		"ETCDCTL_PASWORD=hidden4"}
 	r := runWith(env, "", "get", "k", "--debug", "--endpoints", s.address)
 	if r.code != 0 || strings.Contains(r.stderr, "hidden") {
 		t.Errorf("%+v", r)

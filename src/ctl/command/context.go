@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -38,11 +39,13 @@ func (a *app) contextName(flags *pflag.FlagSet) string {
 func (a *app) loadContext(flags *pflag.FlagSet, variables map[string]string) error {
 	name := a.contextName(flags)
 	if name == "" {
-		if flags.Changed("context") || flags.Changed("contexts-file") {
+		switch _, present := variables[term.Variable("context")]; {
+		case flags.Changed("context"):
 			return fmt.Errorf("--context needs a name; `%s context list` shows them", a.Name)
-		}
-		if variables[term.Variable("context")] != "" {
-			return errors.New("ETCDCTL_CONTEXT has only spaces or quotes; set it to a name, or unset it")
+		case flags.Changed("contexts-file"):
+			return errors.New("--contexts-file needs --context, which selects one of the file's contexts")
+		case present: // a script has expanded an unset variable, and would reach another cluster
+			return errors.New("ETCDCTL_CONTEXT is empty; set it to a name, or unset it")
 		}
 		return nil
 	}
@@ -61,8 +64,8 @@ func (a *app) loadContext(flags *pflag.FlagSet, variables map[string]string) err
 	}
 	if a.outsideContext = a.leavesContext(flags, c); a.outsideContext {
 		if !flags.Changed("context") {
-			return fmt.Errorf("ETCDCTL_CONTEXT selects %s, which does not list these endpoints; unset it, or add %s to use its credentials there",
-				name, term.Word("--context="+name))
+			return fmt.Errorf("ETCDCTL_CONTEXT selects %s, which lists only %s; unset it, or add %s to use its credentials elsewhere",
+				name, cmp.Or(strings.Join(c.endpoints, ","), "SRV records"), term.Word("--context="+name))
 		}
 		cli.PrintWarning(a.Stderr, "using the credentials of context %s for endpoints that it does not list", name)
 	}

@@ -165,7 +165,7 @@ func (f *contextFile) value(setting input.Field) (string, error) {
 	var texts []string
 	for _, item := range items {
 		if item.Kind != input.Scalar || input.Trim(item.Text) == "" {
-			return "", errors.New("expected a value; quote one that starts with #, [ or {")
+			return "", errors.New("expected a value; quote one that starts with #, !, &, [ or {")
 		}
 		texts = append(texts, item.Text)
 	}

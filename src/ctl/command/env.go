@@ -79,7 +79,11 @@ func (a *app) loadEnv(cmd *cobra.Command) error {
 		return conflict
 	}
 	for _, name := range slices.Sorted(maps.Keys(set)) {
-		log.Warn("unrecognized environment variable", zap.String("environment-variable", name+"="+redact(name, set[name])))
+		value := set[name]
+		if len(value) > 1 { // the name may be a misspelled one of a secret; ETCDCTL_API=3 is printed as by etcdctl
+			value = "***"
+		}
+		log.Warn("unrecognized environment variable", zap.String("environment-variable", name+"="+value))
 	}
 	return nil
 }
@@ -102,7 +106,7 @@ func (a *app) dumpEnv(cmd *cobra.Command) {
 	})
 }
 
-// redact masks passwords and tokens in a variable's value. It matches substrings of the name to cover misnamed variables too.
+// redact masks passwords and tokens in a variable's value.
 func redact(name, value string) string {
 	switch {
 	case value == "":
