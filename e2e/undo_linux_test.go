@@ -167,6 +167,34 @@ var _ = Describe("quoinctl undo", func() {
 		Expect(b.contents()).To(Equal(keyValues{numberedKey(1): "newer"}))
 	})
 
+	It("settles its last transaction when it is interrupted", func() {
+		b.fill(1000, 4, 128)
+		mistake := b.deletePrefix("k/")
+		started := make(chan *os.Process, 1)
+		b.relay(&keyRelay{onTxn: func(n int64, forward func()) error {
+			if n != 2 {
+				forward()
+				return nil
+			}
+			b.put(numberedKey(200), "brief")
+			b.deletePrefix(numberedKey(200))
+			forward()
+			Expect((<-started).Signal(os.Interrupt)).To(Succeed())
+			time.Sleep(200 * time.Millisecond) // a slow response; a later signal must have the same result
+			return nil
+		}})
+		var out strings.Builder
+		cmd := b.command("exec quoinctl undo %d --yes", mistake)
+		cmd.Stdout, cmd.Stderr = &out, &out
+		Expect(cmd.Start()).To(Succeed())
+		started <- cmd.Process
+		Expect(cmd.Wait()).NotTo(Succeed())
+		Expect(cmd.ProcessState.ExitCode()).To(BeElementOf(5, keysSkipped), out.String())
+		Expect(b.contents()).NotTo(HaveKey(numberedKey(200)))
+		b.exits(0, "%s --yes", printedCommand(out.String(), takeBack))
+		Expect(b.contents()).To(BeEmpty())
+	})
+
 	It("finishes although the history is compacted while it writes", func() {
 		want := b.fill(300, 4, 128)
 		mistake := b.deletePrefix("k/")

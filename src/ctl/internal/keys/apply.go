@@ -1,10 +1,12 @@
 package keys
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"quoin.dev/api/mvccpb"
 	"quoin.dev/api/rpctypes"
@@ -17,6 +19,9 @@ const (
 	BatchKeys  = 128
 	batchBytes = 512 << 10
 )
+
+// stopGrace is how long a canceled Apply may take to settle what it has sent.
+const stopGrace = 5 * time.Second
 
 // ErrConflict is the error of Options.StopAtConflict.
 var ErrConflict = errors.New("a key has changed since the preview")
@@ -44,40 +49,54 @@ type applier struct {
 
 // Apply sends the writes in guarded transactions, and skips each key that was written since the plan. It calls progress with the
 // number of writes that it has handled. The result is valid after an error too.
+//
+// Once ctx is done, it starts no further batch, but waits up to stopGrace for the present one. Otherwise almost every interruption
+// would leave a transaction that the result does not have, and that cannot be taken back.
 func (p *Plan) Apply(ctx context.Context, s *Store, progress func(done int64)) (Result, error) {
 	a := &applier{plan: p, store: s, maxKeys: BatchKeys, maxBytes: batchBytes}
 	a.Unchanged, a.Skipped = p.Unchanged, p.Skipped
 	if err := a.catchUp(ctx); err != nil {
 		return a.Result, err
 	}
-	var batch []Write
+	settling, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopGrace, cancel) })()
 	var done int64
-	size := 0
-	flush := func() error {
-		if err := a.send(ctx, batch); err != nil {
+	err := a.eachBatch(func(batch []Write) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := a.send(settling, batch); err != nil {
 			return err
 		}
 		done += int64(len(batch))
 		progress(done)
-		batch, size = batch[:0], 0
 		return nil
+	})
+	if !a.Uncertain && !isTransient(err) { // a later run could not tell which keys to retract
+		err = cmp.Or(err, a.retract(settling))
 	}
-	err := p.EachWrite(func(w Write) error {
+	return a.Result, err
+}
+
+// eachBatch groups the writes within the limits, which visit may lower. It stops at the first error.
+func (a *applier) eachBatch(visit func([]Write) error) error {
+	var batch []Write
+	size := 0
+	err := a.plan.EachWrite(func(w Write) error {
 		if len(batch) >= a.maxKeys || len(batch) > 0 && size+w.sizeBytes() > a.maxBytes {
-			if err := flush(); err != nil {
+			if err := visit(batch); err != nil {
 				return err
 			}
+			batch, size = batch[:0], 0
 		}
 		batch, size = append(batch, w), size+w.sizeBytes()
 		return nil
 	})
-	if err == nil {
-		err = flush()
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		err = a.retract(ctx)
-	}
-	return a.Result, err
+	return visit(batch)
 }
 
 // catchUp learns the latest deletions, if the plan depends on them.

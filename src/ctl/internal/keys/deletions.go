@@ -47,12 +47,12 @@ type deletions struct {
 	err     error // why the watch has ended
 }
 
-// followDeletions starts a watch after a revision. The caller calls stop.
+// followDeletions starts a watch after a revision. It outlasts ctx, since an interrupted Apply still needs it. The caller calls stop.
 func followDeletions(ctx context.Context, s *Store, r Range, after int64) *deletions {
 	d := &deletions{store: s, keys: r, deleted: keySet{}, reached: after}
 	f := follower{store: s, keys: r, deletesOnly: true, maxBytes: anyResponse, next: after + 1}
 	f.event, f.reached, f.compacted = d.record, d.advance, d.skip
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var running sync.WaitGroup
 	running.Go(func() {
 		err := f.run(ctx)

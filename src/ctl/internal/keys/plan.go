@@ -144,7 +144,7 @@ func (p *Plan) Close() {
 	p.skipped.close()
 }
 
-// Suspend ends the watch that planning has started with its context. Apply starts another.
+// Suspend ends the watch that planning has started. Apply starts another.
 func (p *Plan) Suspend() {
 	if p.deletions != nil {
 		p.deletions.stop()
@@ -152,7 +152,7 @@ func (p *Plan) Suspend() {
 	}
 }
 
-// follow makes sure that the deletions since Until are known, and stay so while ctx lasts.
+// follow makes sure that the deletions since Until are known, and stay so until Suspend.
 func (p *Plan) follow(ctx context.Context, s *Store) (err error) {
 	if p.deletions == nil {
 		p.deletions = followDeletions(ctx, s, p.keys, p.Until)
