@@ -167,6 +167,20 @@ var _ = Describe("quoinctl undo", func() {
 		Expect(b.contents()).To(Equal(keyValues{numberedKey(1): "newer"}))
 	})
 
+	It("does not take a client's larger deletion for its own lost transaction", func() {
+		mistake := b.put("k/mistake", "")
+		b.put("k/other", "")
+		b.relay(&keyRelay{onTxn: func(n int64, forward func()) error {
+			if n == 1 {
+				b.deletePrefix("k/")
+				return rpctypes.ErrGRPCTimeout
+			}
+			forward()
+			return nil
+		}})
+		Expect(b.exits(0, "quoinctl undo %d --yes", mistake)).To(HaveSuffix("Done: 1 key already in that state.\n"))
+	})
+
 	It("settles its last transaction when it is interrupted", func() {
 		b.fill(1000, 4, 128)
 		mistake := b.deletePrefix("k/")

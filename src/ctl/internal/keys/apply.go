@@ -109,6 +109,7 @@ func (a *applier) catchUp(ctx context.Context) error {
 
 // send settles every write of a batch, which it may modify.
 func (a *applier) send(ctx context.Context, batch []Write) error {
+	var lost []Write // the batch as it was at the first attempt whose outcome is unknown
 	for attempt := 1; ; {
 		var err error
 		if batch, err = a.withoutObstacles(ctx, batch); err != nil || len(batch) == 0 {
@@ -120,8 +121,8 @@ func (a *applier) send(ctx context.Context, batch []Write) error {
 			a.written(batch, resp.Header.Revision)
 			return nil
 		case err == nil:
-			if attempt > 1 { // an earlier attempt may have been applied late
-				if applied, err := a.recognize(ctx, batch); applied || err != nil {
+			if lost != nil { // an earlier attempt may have been applied late
+				if applied, err := a.recognize(ctx, batch, lost); applied || err != nil {
 					return err
 				}
 			}
@@ -150,8 +151,11 @@ func (a *applier) send(ctx context.Context, batch []Write) error {
 				return err
 			}
 			attempt++
+			if lost == nil {
+				lost = slices.Clone(batch)
+			}
 			// Sending it again at once could create a key that the lost attempt has created, and a client has deleted since.
-			if applied, err := a.recognize(ctx, batch); applied || err != nil {
+			if applied, err := a.recognize(ctx, batch, lost); applied || err != nil {
 				return err
 			}
 			a.Uncertain = false
@@ -244,8 +248,8 @@ func only(kvs []*mvccpb.KeyValue) *mvccpb.KeyValue {
 }
 
 // recognize searches the history for a transaction whose outcome is unknown, and records it if it was applied. That is a revision
-// which has all writes of the batch.
-func (a *applier) recognize(ctx context.Context, batch []Write) (applied bool, err error) {
+// which has all writes of the batch, and none apart from those that were lost.
+func (a *applier) recognize(ctx context.Context, batch, lost []Write) (applied bool, err error) {
 	if err := a.catchUp(ctx); err != nil {
 		return false, err
 	}
@@ -263,11 +267,7 @@ func (a *applier) recognize(ctx context.Context, batch []Write) (applied bool, e
 		if e.Kv.ModRevision != revision {
 			revision, matches = e.Kv.ModRevision, 0
 		}
-		after := e.Kv
-		if e.Type == mvccpb.Event_DELETE {
-			after = nil
-		}
-		if slices.ContainsFunc(batch, func(w Write) bool { return w.Key == string(e.Kv.Key) && w.isDone(after) }) {
+		if explains(batch, e) {
 			matches++
 		}
 		if matches == len(batch) {
@@ -275,10 +275,31 @@ func (a *applier) recognize(ctx context.Context, batch []Write) (applied bool, e
 		}
 		return nil
 	})
-	if applied = matches == len(batch); applied {
-		a.written(batch, revision)
+	if err != nil || matches < len(batch) {
+		return false, err
 	}
-	return applied, err
+	// A client may have deleted these keys along with others. Taking that revision back would create those again.
+	applied = true
+	_, err = a.store.scan(ctx, a.plan.scope, Span{revision, revision}, anyResponse, func(e *mvccpb.Event) error {
+		if applied = explains(lost, e); !applied {
+			return errScanDone
+		}
+		return nil
+	})
+	if err != nil || !applied {
+		return false, err
+	}
+	a.written(batch, revision)
+	return true, nil
+}
+
+// explains reports whether one of the writes causes such an event.
+func explains(batch []Write, e *mvccpb.Event) bool {
+	after := e.Kv
+	if e.Type == mvccpb.Event_DELETE {
+		after = nil
+	}
+	return slices.ContainsFunc(batch, func(w Write) bool { return w.Key == string(e.Kv.Key) && w.isDone(after) })
 }
 
 // retract deletes the keys that Apply has created just after a client had created and deleted them. No guard can prevent that,

@@ -107,7 +107,8 @@ type Plan struct {
 	// Kubernetes is set if a write affects its keys.
 	Kubernetes bool
 
-	keys      Range // has all keys of the plan
+	scope     Range // the keys that were asked for
+	keys      Range // a part of scope that has all keys of the plan
 	options   Options
 	writes    spool // ModRevision is Seen, and Version is 0 for a deletion
 	skipped   spool // Version is the Reason
@@ -132,7 +133,7 @@ func newPlan(r Range, until int64, o Options) *Plan {
 		o.Reset()
 	}
 	return &Plan{
-		Until: until, keys: r, options: o, leases: map[int64]bool{},
+		Until: until, scope: r, keys: r, options: o, leases: map[int64]bool{},
 		writes: spool{inMemory: o.InMemory}, skipped: spool{inMemory: o.InMemory},
 	}
 }
