@@ -253,6 +253,31 @@ var _ = Describe("quoinctl undo", func() {
 		Expect(b.contents()).To(Equal(want))
 	})
 
+	It("refuses a copy of an earlier cluster that had the same members", func() {
+		b.put("k/earlier", "")
+		b.put("earlier", "")
+		b.exits(0, "quoinctl snapshot save earlier.db && quoin-backup once --to $PWD/backup --endpoints $ETCDCTL_ENDPOINTS")
+		since := time.Now().Format(time.RFC3339Nano)
+		member := b.cluster.Members[0]
+		Expect(member.Kill()).To(Succeed())
+		Expect(os.RemoveAll(member.Dir)).To(Succeed())
+		Expect(member.Start()).To(Succeed())
+		refuses := func(format string, args ...any) {
+			GinkgoHelper()
+			before := b.contents()
+			Expect(b.exits(1, "quoinctl undo "+format+" --prefix k/ --yes", args...)).To(ContainSubstring("from before a restore"))
+			Expect(b.contents()).To(Equal(before))
+		}
+		refuses("--since %s --until head --backup $PWD/backup", since) // the copy is ahead
+		b.put("k/later", "")
+		b.put("later", "")
+		mistake := b.deletePrefix("k/")
+		refuses("--since %s --until head --backup $PWD/backup", since)
+		b.compact()
+		refuses("%d --snapshot earlier.db", mistake)
+		refuses("%d --backup $PWD/backup", mistake)
+	})
+
 	It("reverts everything since a time with a backup", func() {
 		want := b.fill(3, 4, 128)
 		b.exits(0, "quoin-backup once --to $PWD/backup --endpoints $ETCDCTL_ENDPOINTS")
@@ -271,6 +296,9 @@ var _ = Describe("quoinctl undo", func() {
 			"quoinctl role grant-permission app readwrite k/ --prefix; quoinctl user grant-role app app; quoinctl auth enable")
 		Expect(b.exits(1, "quoinctl --user app:long-enough undo %d --yes", mistake)).To(ContainSubstring("permission denied"))
 		Expect(b.exits(0, "quoinctl --user app:long-enough undo %d --prefix k/ --yes", mistake)).NotTo(ContainSubstring("long-enough"))
+		b.exits(0, "set -e; export ETCDCTL_USER=root:long-enough; quoinctl snapshot save copy.db; quoinctl del --prefix k/; "+
+			"quoinctl compaction %d", mistake+2)
+		b.exits(0, "quoinctl --user app:long-enough undo %d --prefix k/ --snapshot copy.db --yes", mistake+2)
 		b.exits(0, "quoinctl --user root:long-enough auth disable")
 		Expect(b.contents()).To(Equal(want))
 	})

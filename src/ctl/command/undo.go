@@ -107,7 +107,7 @@ func (a *app) undo(cmd *cobra.Command, f *undoFlags, args []string) error {
 		return err
 	}
 	defer c.close()
-	copies := &copies{app: a, session: c.keySession, flags: f.copyFlags}
+	copies := &copies{app: a, session: c.keySession, flags: f.copyFlags, keys: r}
 	u := keys.Undo{Options: c.planOptions(), Keys: r}
 	if f.snapshot != "" || f.backup != "" {
 		u.Copy = copies.with
@@ -213,6 +213,9 @@ func (a *app) explainUndo(s *keySession, u keys.Undo, err error) error {
 	if old, ok := errors.AsType[*oldSnapshotError](err); ok {
 		return fmt.Errorf("%w; to return the keys to the snapshot's state, undo the revisions %s instead",
 			err, keys.Span{First: old.newest + 1, Last: u.Revisions.Bounds().Last})
+	}
+	if errors.Is(err, keys.ErrOtherHistory) {
+		return fmt.Errorf("%w; to copy its keys anyway, restore it, and use export and import", err)
 	}
 	if _, ok := errors.AsType[*keys.CompactedError](err); !ok {
 		return err

@@ -67,6 +67,7 @@ type copies struct {
 	app      *app
 	session  *keySession
 	flags    copyFlags
+	keys     keys.Range // of the undo
 	progress *term.Progress
 	opened   []*scratch.Source
 }
@@ -122,7 +123,7 @@ func (c *copies) open(revision int64, at time.Time) (*scratch.Source, error) {
 	return source, nil
 }
 
-// checkOrigin refuses a copy of another cluster, in which the same revisions mean something else.
+// checkOrigin refuses a copy of another cluster or timeline, in which the same revisions mean something else.
 func (c *copies) checkOrigin(source *scratch.Source) error {
 	ctx, cancel := context.WithTimeout(c.session.ctx, c.session.store.Timeout)
 	defer cancel()
@@ -132,9 +133,9 @@ func (c *copies) checkOrigin(source *scratch.Source) error {
 	}
 	sharesMember := slices.ContainsFunc(list.Members, func(m *client.Member) bool { return slices.Contains(source.MemberIDs, m.ID) })
 	if sharesMember || source.ClusterID != 0 && source.ClusterID == list.Header.GetClusterId() {
-		return nil
+		return c.session.store.CheckCopy(c.session.ctx, &keys.Store{Get: source.KV.Get}, source.Revision, c.keys)
 	}
-	return fmt.Errorf("%w: it has none of this cluster's members; to copy its keys anyway, restore it, and use export and import", keys.ErrOtherHistory)
+	return fmt.Errorf("%w: it has none of this cluster's members", keys.ErrOtherHistory)
 }
 
 func (c *copies) release(source *scratch.Source) {

@@ -10,9 +10,6 @@ import (
 	"quoin.dev/client"
 )
 
-// ErrOtherHistory means that a copy contradicts the cluster.
-var ErrOtherHistory = errors.New("the copy is from another cluster, or from before a restore")
-
 // A CompactedError means that the cluster no longer has a revision, and that there is no copy to read instead.
 type CompactedError struct{ Revision int64 }
 
@@ -24,7 +21,7 @@ type Undo struct {
 	Keys Range
 	// Revisions must exist, and must not include the first revision of a store, which has no changes.
 	Revisions Revisions
-	// Copy returns a snapshot or a backup that has a compacted revision. It may be nil.
+	// Copy returns a snapshot or a backup that has a compacted revision, and has passed CheckCopy. It may be nil.
 	Copy func(ctx context.Context, revision int64) (*Store, error)
 }
 
@@ -60,6 +57,9 @@ type undoer struct {
 func (u *undoer) run(ctx context.Context) error {
 	span := u.Revisions.Bounds()
 	after, err := u.storeWith(ctx, span.Last)
+	if errors.Is(err, ErrOtherHistory) {
+		return err
+	}
 	afterRevision := span.Last
 	if err != nil { // The current keys tell which were written in the span, but not when the missing ones were deleted.
 		after, afterRevision = u.store, 0
@@ -146,11 +146,7 @@ func (u *undoer) eachEvent(ctx context.Context, r Range, maxBytes int, visit fun
 func (u *undoer) revert(ctx context.Context, c Change, now *mvccpb.KeyValue) error {
 	w := Write{Key: string(c.Key()), Value: string(c.Old.GetValue()), Lease: c.Old.GetLease(), Delete: c.Old == nil}
 	deletedSince := c.New != nil && now == nil
-	switch {
-	case now != nil && now.ModRevision < u.Revisions.Bounds().First:
-		return fmt.Errorf("%w: the cluster has not changed the key %s since revision %d, but the copy has another version of it",
-			ErrOtherHistory, Label(w.Key), now.ModRevision)
-	case !w.isDone(now) && (deletedSince || u.shared.has(c.Key())):
+	if !w.isDone(now) && (deletedSince || u.shared.has(c.Key())) {
 		return u.plan.skip(&u.plan.Counts, w.Key, WrittenSince)
 	}
 	return u.plan.consider(ctx, u.store, w, now)
