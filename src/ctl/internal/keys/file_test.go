@@ -130,6 +130,8 @@ func TestMalformedFiles(t *testing.T) {
 		{`{"key":"p/a","value":"","lease":"soon"}`, "hexadecimal"},
 		{`{"key":"","value":""}`, "the key is empty"},
 		{`{"key":"p/","value":"eA==","version":1}`, "unknown field"},
+		{`{"key":"p/a","value":"1",` + "\n" + `"key":"p/b","value":"2"}`, "line 2 repeats the field key"},
+		{`{"key":"p/a","value":"1","Value" :"2"}`, "repeats the field Value"},
 		{`{"key":"p/a","value":"` + "\xe9" + `"}`, "not UTF-8"},
 		{`{"key":"p/a","value":"\ud83d"}`, "surrogate"},
 		{`{"key":"p/a","value":"\ud83d \ude00"}`, "surrogate"},

@@ -2,15 +2,21 @@ package keys
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"unicode/utf8"
 
 	"quoin.dev/pkg/input"
 )
 
-const recordForm = `{"key":"a","value":"b"}`
+const (
+	recordForm = `{"key":"a","value":"b"}`
+	// recordFields is the number of fields in a record. An object with more repeats one, or has an unknown one.
+	recordFields = 6
+)
 
 // An objectReader splits text into JSON objects. It accepts what editors and jq make of JSON Lines: a byte-order mark, UTF-16,
 // CRLF, blank lines, indented objects, and an array of them.
@@ -31,6 +37,8 @@ func (r *objectReader) next() (object []byte, line int64, err error) {
 	r.object, line = r.object[:0], r.line
 	var depth int
 	var inString, escaped bool
+	var stringStart int
+	var fields [][]byte
 	for size := int64(1); ; size++ {
 		b, err := r.in.ReadByte()
 		switch {
@@ -60,7 +68,13 @@ func (r *objectReader) next() (object []byte, line int64, err error) {
 		case inString:
 			escaped, inString = b == '\\', b != '"'
 		case b == '"':
-			inString = true
+			inString, stringStart = true, len(r.object)
+		case b == ':' && depth == 1 && len(fields) <= recordFields: // the decoder would keep the last value
+			name, _, _ := bytes.Cut(r.object[stringStart:], []byte(`"`))
+			if slices.ContainsFunc(fields, func(f []byte) bool { return bytes.EqualFold(f, name) }) {
+				return nil, line, fmt.Errorf("line %d repeats the field %s; each key needs an object of its own", r.line, Label(string(name)))
+			}
+			fields = append(fields, name)
 		case b == '{':
 			depth++
 		case b == '}':
