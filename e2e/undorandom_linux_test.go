@@ -51,6 +51,16 @@ func (r *rivals) settle() {
 	r.settled, r.recent = append(r.settled, r.recent...), nil
 }
 
+// restartMember kills the member and starts it again. The rivals wait, since they must know the outcome of each write.
+func (r *rivals) restartMember() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	member := r.bench.cluster.Members[0]
+	Expect(member.Kill()).To(Succeed())
+	Expect(member.Start()).To(Succeed())
+	r.bench.contents() // waits for the connection
+}
+
 // during writes for as long as work runs.
 func (r *rivals) during(work func()) {
 	stop := make(chan struct{})
@@ -71,14 +81,14 @@ func (r *rivals) during(work func()) {
 	work()
 }
 
-var _ = DescribeTable("quoinctl keeps every newer write, beside writers, lost responses and kills", func(command string) {
+var _ = DescribeTable("quoinctl keeps every newer write, beside writers, lost responses, kills and restarts", func(command string) {
 	const keys, rounds, kills = 1500, 3, 3
 	b := startKeyBench(cluster.Options{Members: 1})
 	random := rand.New(rand.NewPCG(uint64(GinkgoRandomSeed()), 1))
-	var mu sync.Mutex // guards random while quoinctl runs, and the two below
+	var mu sync.Mutex // guards random while quoinctl runs, and the variables below
 	var victim *os.Process
 	var writers *rivals
-	killed := 0
+	killed, restartDue := 0, false
 	b.relay(&keyRelay{onTxn: func(_ int64, forward func()) error {
 		mu.Lock()
 		defer mu.Unlock()
@@ -94,6 +104,9 @@ var _ = DescribeTable("quoinctl keeps every newer write, beside writers, lost re
 		if victim != nil {
 			_ = victim.Signal([]os.Signal{syscall.SIGKILL, syscall.SIGINT}[random.IntN(2)]) // it may have exited
 			killed++
+		} else if restartDue {
+			restartDue = false
+			writers.restartMember()
 		}
 		return rpctypes.ErrGRPCTimeout
 	}})
@@ -116,6 +129,7 @@ var _ = DescribeTable("quoinctl keeps every newer write, beside writers, lost re
 		}
 		mu.Lock()
 		writers = &rivals{bench: b, keys: keys, random: rand.New(rand.NewPCG(random.Uint64(), 2)), want: want}
+		restartDue = true
 		mu.Unlock()
 		for run := 0; ; run++ {
 			Expect(run).To(BeNumerically("<", kills+5), "it does not finish")
