@@ -137,6 +137,16 @@ var _ = Describe("quoinctl undo", func() {
 		Expect(b.contents()).To(Equal(want))
 	})
 
+	It("ignores a progress report that overtakes the history", func() {
+		want := b.fill(2, 4, 128)
+		mistake := b.deletePrefix("k/")
+		b.put(numberedKey(1), "deleted on purpose")
+		b.relay(&keyRelay{earlyProgress: b.deletePrefix(numberedKey(1))})
+		b.exits(keysSkipped, "quoinctl undo %d --yes", mistake)
+		delete(want, numberedKey(1))
+		Expect(b.contents()).To(Equal(want))
+	})
+
 	It("settles transactions whose outcome is unknown, and can take them back", func() {
 		want := b.fill(400, 4, 128)
 		mistake := b.deletePrefix("k/")

@@ -160,7 +160,9 @@ type keyRelay struct {
 	onTxn func(n int64, forward func()) error
 	// onRange is called before each read.
 	onRange func(*pb.RangeRequest)
-	txns    atomic.Int64
+	// earlyProgress, if set, is a revision that each watch stream reports before it confirms the watch, as a busy etcd can.
+	earlyProgress int64
+	txns          atomic.Int64
 }
 
 // relay sends the shell's commands through r.
@@ -205,6 +207,11 @@ func (r *keyRelay) Watch(down pb.Watch_WatchServer) error {
 	up, err := pb.NewWatchClient(r.member).Watch(down.Context())
 	if err != nil {
 		return err
+	}
+	if r.earlyProgress != 0 {
+		if err := down.Send(&pb.WatchResponse{Header: &pb.ResponseHeader{Revision: r.earlyProgress}, WatchId: -1}); err != nil {
+			return err
+		}
 	}
 	go func() {
 		for req, err := down.Recv(); err == nil && up.Send(req) == nil; {

@@ -92,7 +92,7 @@ func (f *follower) watch(ctx context.Context) (responded bool, err error) {
 			request = &pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}
 		}
 	}()
-	for ; ; responded = true {
+	for created := false; ; responded = true {
 		resp, err := stream.Recv()
 		switch {
 		case errors.Is(err, io.EOF):
@@ -104,7 +104,8 @@ func (f *follower) watch(ctx context.Context) (responded bool, err error) {
 			return true, f.compacted(resp.CompactRevision)
 		case resp.Canceled:
 			return true, fmt.Errorf("cannot read the history: %s", resp.CancelReason)
-		case resp.Created:
+		case !created: // until etcd has confirmed the watch, it holds back events, but not progress reports
+			created = resp.Created
 			continue
 		}
 		if err := f.deliver(resp); err != nil {
