@@ -386,6 +386,16 @@ var _ = Describe("quoinctl export and import", func() {
 		Expect(b.exits(0, "cmp keys.jsonl copy && ls")).To(Equal("copy\nkeys.jsonl\n"))
 	})
 
+	It("refuse an empty guard or revision, as from an unset variable", func() {
+		b.put("k", "")
+		b.exits(0, "quoinctl export --output keys.jsonl")
+		b.deletePrefix("k")
+		for _, line := range []string{"import keys.jsonl --yes --until", "import keys.jsonl --yes --only-prefix", "export --rev", "undo --since"} {
+			Expect(b.exits(128, "quoinctl %s ''", line)).To(ContainSubstring("must not be empty"))
+		}
+		Expect(b.contents()).To(BeEmpty())
+	})
+
 	It("have a preview for del", func() {
 		want := b.fill(3, 1, 10)
 		Expect(b.exits(0, "quoinctl del --dry-run k/000000 k/000002")).To(HavePrefix("- k/000000\n- k/000001\nThis would delete 2 keys."))

@@ -50,6 +50,9 @@ func (a *app) exportCommand() *cobra.Command {
 }
 
 func (a *app) export(cmd *cobra.Command, f *exportFlags, args []string) error {
+	if err := refuseEmpty(cmd, "rev"); err != nil {
+		return err
+	}
 	r, err := f.parse(args)
 	if err != nil {
 		return err

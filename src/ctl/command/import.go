@@ -43,6 +43,9 @@ func (a *app) importCommand() *cobra.Command {
 			if len(args) != 1 {
 				return cli.BadArgs("import expects one argument <file>, or - for stdin")
 			}
+			if err := refuseEmpty(cmd, "until", "only-prefix"); err != nil {
+				return err
+			}
 			return a.importFile(cmd, &f, args[0])
 		},
 	}

@@ -61,6 +61,16 @@ func (s *keySession) failure(err error) error {
 	return cli.Failed(requestError(err))
 }
 
+// refuseEmpty fails if one of the flags is set to nothing, as by an unset shell variable. Its default would do more than was meant.
+func refuseEmpty(cmd *cobra.Command, names ...string) error {
+	for _, name := range names {
+		if f := cmd.Flag(name); f.Changed && f.Value.String() == "" {
+			return cli.BadArgs("`--" + name + "` must not be empty")
+		}
+	}
+	return nil
+}
+
 // rangeFlags select keys as get does, except that no key means all keys.
 type rangeFlags struct{ prefix, fromKey bool }
 

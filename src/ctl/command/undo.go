@@ -71,12 +71,13 @@ func (a *app) undoCommand() *cobra.Command {
 }
 
 func (f *undoFlags) check(cmd *cobra.Command, args []string) error {
+	if err := refuseEmpty(cmd, "since", "until"); err != nil {
+		return err
+	}
 	given := cmd.Flags().Changed
 	switch {
 	case f.snapshot != "" && f.backup != "":
 		return cli.BadArgs("`--snapshot` and `--backup` cannot be set at the same time, choose one")
-	case given("since") && f.since == "", given("until") && f.until == "":
-		return cli.BadArgs("`--since` and `--until` must not be empty")
 	case f.list && (f.yes || f.dryRun || f.values || f.snapshot != "" || f.backup != ""):
 		return cli.BadArgs("`--list` only reads the cluster's history; it takes a range, `--since`, `--until`, `--min-keys` and `--limit`")
 	case f.list && (f.minKeys < 1 || f.limit < 1):
