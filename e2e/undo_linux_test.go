@@ -396,6 +396,13 @@ var _ = Describe("quoinctl export and import", func() {
 		Expect(b.contents()).To(BeEmpty())
 	})
 
+	It("keep raised size limits in the commands that they print", func() {
+		const limits = "--max-recv-bytes=99000000 --max-request-bytes=9000000"
+		out := b.exits(0, `echo '{"key":"k","value":""}' | quoinctl import - --yes %s`, limits)
+		Expect(printedCommand(out, continueIt)).To(ContainSubstring(limits))
+		Expect(b.exits(0, "quoinctl undo head --yes")).NotTo(ContainSubstring("--max-"))
+	})
+
 	It("have a preview for del", func() {
 		want := b.fill(3, 1, 10)
 		Expect(b.exits(0, "quoinctl del --dry-run k/000000 k/000002")).To(HavePrefix("- k/000000\n- k/000001\nThis would delete 2 keys."))

@@ -34,14 +34,22 @@ func (a *app) openKeys(cmd *cobra.Command) (*keySession, error) {
 	if err != nil {
 		return nil, err
 	}
+	var limits []term.Setting // the printed commands handle the same keys
+	for _, name := range []string{"max-recv-bytes", "max-request-bytes"} {
+		if f := cmd.Flag(name); f.Changed {
+			limits = append(limits, term.Setting{Flag: name, Value: f.Value.String()})
+		}
+	}
 	a.flags.maxRecvBytes = cmp.Or(a.flags.maxRecvBytes, maxPageBytes)
 	c, err := a.connect()
 	if err != nil {
 		return nil, err
 	}
+	shell := a.shell(cmd, a.lastConfig)
+	shell.Settings = append(shell.Settings, limits...)
 	ctx, stop := a.Interruptible(a.ctx)
 	return &keySession{
-		ctx: ctx, store: &keys.Store{Client: c, Timeout: a.flags.commandTimeout}, out: out, shell: a.shell(cmd, a.lastConfig),
+		ctx: ctx, store: &keys.Store{Client: c, Timeout: a.flags.commandTimeout}, out: out, shell: shell,
 		runner: &term.Runner{Out: a.Stdout, Err: a.Stderr},
 		close: func() {
 			stop()
