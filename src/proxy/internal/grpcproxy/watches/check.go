@@ -107,7 +107,7 @@ func (s *Server) probe(ctx context.Context, k checkKey) (checkResult, error) {
 	if err != nil {
 		return checkResult{}, err
 	}
-	if err := stream.Send(k.request(k.start)); err != nil {
+	if err := stream.Send(k.request(k.start, false)); err != nil {
 		_, err = stream.Recv() // Recv reports the cause
 		return checkResult{}, err
 	}

@@ -3,6 +3,7 @@ package watches
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 
 	"go.uber.org/zap"
 	"google.golang.org/grpc/metadata"
@@ -26,6 +27,10 @@ type feed struct {
 	compactRevision int64  // revisions below this one are compacted
 	skips           int    // members in a row that were rejected for being behind
 	window          window
+
+	// unfragmented is set once a member has stayed silent, and until a whole response is too large. Fragments need less memory, but
+	// etcd takes time for them that grows with the square of their events: minutes for some ten thousand small ones.
+	unfragmented atomic.Bool
 
 	// mu guards the fields below. Only the feed's goroutine writes seen.
 	mu      sync.Mutex

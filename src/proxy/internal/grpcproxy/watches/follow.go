@@ -49,6 +49,9 @@ func (f *feed) run() {
 		if rpctypes.ErrorDesc(err) == rpctypes.RedirectText {
 			redirects++
 		}
+		if status.Code(err) == codes.ResourceExhausted && f.unfragmented.Swap(false) {
+			continue // the response may have had many revisions, each of which fits
+		}
 		if e := f.terminationFor(err, time.Since(since)); e != nil {
 			f.finish(e)
 			return
@@ -116,7 +119,7 @@ func (f *feed) follow(acceptRedirect bool) error {
 	// Start at the last revision seen, not the next. A member at that revision would treat a watch of the next one as a future
 	// watch, and report no progress for it.
 	start := max(f.seen, f.compactRevision, 1)
-	if err := stream.Send(f.source.request(start)); err != nil {
+	if err := stream.Send(f.source.request(start, !f.unfragmented.Load())); err != nil {
 		_, err = stream.Recv() // Recv reports the cause
 		return err
 	}

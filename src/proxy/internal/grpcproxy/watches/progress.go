@@ -85,6 +85,7 @@ func (f *feed) pollProgress() {
 			if time.Since(silent) > patience {
 				f.server.Logger.Warn("member is not responding on a watch; resuming on a new stream", f.field(), zap.Duration("after", patience))
 				patience *= 2 // the member may just be scanning a long history
+				f.unfragmented.Store(true)
 				to.cancel()
 			} else {
 				_ = to.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}) // Recv reports the error

@@ -25,7 +25,7 @@ func (c *vanishingClient) Recv() (*pb.WatchRequest, error) {
 		return nil, c.ctx.Err()
 	}
 	c.asked = true
-	return source{key: "k"}.request(0), nil
+	return source{key: "k"}.request(0, true), nil
 }
 
 func TestClientThatLeavesBeforeItsWatchIsCreated(t *testing.T) {

@@ -30,10 +30,10 @@ func newSource(r *pb.WatchCreateRequest, token string, leader bool) source {
 func (s source) empty() bool { return s.end != "" && s.end != "\x00" && s.end <= s.key }
 
 // request returns the create request for an upstream watch from revision start.
-func (s source) request(start int64) *pb.WatchRequest {
+func (s source) request(start int64, fragments bool) *pb.WatchRequest {
 	r := &pb.WatchCreateRequest{
 		Key: []byte(s.key), RangeEnd: []byte(s.end), StartRevision: start,
-		PrevKv: s.prevKV, ProgressNotify: true, Fragment: true,
+		PrevKv: s.prevKV, ProgressNotify: true, Fragment: fragments,
 	}
 	if s.noPut {
 		r.Filters = append(r.Filters, pb.WatchCreateRequest_NOPUT)
