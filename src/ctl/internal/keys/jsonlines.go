@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+	"sync"
 	"unicode/utf8"
 
 	"quoin.dev/api/mvccpb"
@@ -41,14 +42,16 @@ func textOrBase64(b []byte) (*string, []byte) {
 	return nil, b
 }
 
-// Export writes the keys of a reader, one line at a time, and returns their number.
+// Export writes the keys of a reader, one line at a time, and returns their number. It writes nothing until the first page has
+// arrived, so that the caller can still report how that read went.
 func Export(ctx context.Context, reader *pages.Reader, w io.Writer) (keys int64, err error) {
 	out := json.NewEncoder(w)
 	out.SetEscapeHTML(false)
-	if err := out.Encode(record{Mark: beginMark}); err != nil {
-		return 0, err
-	}
+	begin := sync.OnceValue(func() error { return out.Encode(record{Mark: beginMark}) })
 	err = Each(ctx, reader, func(kv *mvccpb.KeyValue) error {
+		if err := begin(); err != nil {
+			return err
+		}
 		var rec record
 		rec.Key, rec.KeyBase64 = textOrBase64(kv.Key)
 		rec.Value, rec.ValueBase64 = textOrBase64(kv.Value)
@@ -59,6 +62,9 @@ func Export(ctx context.Context, reader *pages.Reader, w io.Writer) (keys int64,
 		return out.Encode(rec)
 	})
 	if err != nil {
+		return keys, err
+	}
+	if err := begin(); err != nil {
 		return keys, err
 	}
 	return keys, out.Encode(record{Mark: endMark})
