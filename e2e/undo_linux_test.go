@@ -263,6 +263,43 @@ var _ = Describe("quoinctl undo", func() {
 		Expect(b.contents()).To(Equal(want))
 	})
 
+	It("keeps a key deleted if only the copy has its later deletion, and warns only of revisions that nothing has", func() {
+		const backUp = "quoin-backup once --to $PWD/backup --endpoints $ETCDCTL_ENDPOINTS"
+		want := b.fill(3, 4, 128)
+		b.exits(0, backUp)
+		mistake := b.deletePrefix("k/")
+		b.put(numberedKey(1), "deleted on purpose")
+		saved := b.deletePrefix(numberedKey(1))
+		b.exits(0, "quoinctl snapshot save later.db && "+backUp)
+		b.compact() // revision saved+1 is lost
+		for _, source := range []string{"--snapshot later.db", "--backup $PWD/backup"} {
+			Expect(b.exits(0, "quoinctl undo %d --dry-run %s", mistake, source)).To(And(
+				ContainSubstring("+ k/000000\n+ k/000002\n! k/000001: skipped, written since\n"),
+				ContainSubstring("the history of revision %d is compacted", saved+1)))
+		}
+
+		b.put(numberedKey(2), "deleted on purpose")
+		b.deletePrefix(numberedKey(2))
+		last := b.put("other", "")
+		b.exits(0, backUp) // another full copy, whose history reaches back to the last compaction
+		Expect(b.Compact(b.ctx, last)).Error().NotTo(HaveOccurred())
+		Expect(b.exits(keysSkipped, "quoinctl undo %d --yes --backup $PWD/backup", mistake)).To(
+			ContainSubstring("the history of revision %d is compacted", saved+1))
+		Expect(b.contents()).To(Equal(keyValues{numberedKey(0): want[numberedKey(0)], "other": ""}))
+	})
+
+	It("does not warn if the copy has all compacted revisions", func() {
+		want := b.fill(2, 4, 128)
+		mistake := b.deletePrefix("k/")
+		b.put(numberedKey(1), "deleted on purpose")
+		b.deletePrefix(numberedKey(1))
+		last := b.put("other", "")
+		b.exits(0, "quoinctl snapshot save later.db")
+		Expect(b.Compact(b.ctx, last)).Error().NotTo(HaveOccurred())
+		Expect(b.exits(keysSkipped, "quoinctl undo %d --yes --snapshot later.db", mistake)).NotTo(ContainSubstring("Warning"))
+		Expect(b.contents()).To(Equal(keyValues{numberedKey(0): want[numberedKey(0)], "other": ""}))
+	})
+
 	It("refuses a copy of an earlier cluster that had the same members", func() {
 		b.put("k/earlier", "")
 		b.put("earlier", "")

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"quoin.dev/backup/internal/catalog"
 	"quoin.dev/backup/internal/rebuild"
 	"quoin.dev/pkg/cli"
 	"quoin.dev/pkg/human"
@@ -29,8 +30,16 @@ type loan struct {
 	ClusterID uint64
 	Time      time.Time
 	Warnings  []string
+	// Unavailable is set instead of the other fields if the backup does not have the state.
+	Unavailable *unavailable `json:",omitempty"`
 
 	mu sync.Mutex // guards Warnings while the job runs
+}
+
+type unavailable struct {
+	Reason string
+	// Reached and Next are those of a catalog.GapError, or 0.
+	Reached, Next int64
 }
 
 func (l *loan) noteWarning(e zapcore.Entry) error {
@@ -65,7 +74,7 @@ func (a *app) lendCommand() *cobra.Command {
 			a.log = a.log.WithOptions(zap.Hooks(result.noteWarning))
 			j, _, err := a.job(ctx, &f)
 			if err != nil {
-				return err
+				return errors.Join(err, a.describeUnavailable(err))
 			}
 			parent := cmp.Or(tempDir, rebuild.DefaultWorkDir())
 			err = rebuild.WithWorkDir(parent, func(dir string) error { return a.lend(ctx, j, dir, &result) })
@@ -78,6 +87,15 @@ func (a *app) lendCommand() *cobra.Command {
 	f.define(cmd.Flags())
 	defineTempDir(cmd.Flags(), &tempDir)
 	return cmd
+}
+
+// describeUnavailable lets quoinctl tell a state that the backup lacks from a failure to read it.
+func (a *app) describeUnavailable(err error) error {
+	gap, ok := errors.AsType[*catalog.GapError](err)
+	if !ok {
+		return nil
+	}
+	return json.NewEncoder(a.Stdout).Encode(&loan{Unavailable: &unavailable{Reason: err.Error(), Reached: gap.Reached, Next: gap.Next}})
 }
 
 func (a *app) lend(ctx context.Context, j *rebuild.Job, dir string, result *loan) error {

@@ -213,8 +213,9 @@ func (c *keyChange) listSkipped(plan *keys.Plan, total int64, all bool) error {
 }
 
 func (c *keyChange) warnOfUnseen(plan *keys.Plan) {
-	if plan.Unseen != (keys.Span{}) && plan.Created > 0 {
-		cli.PrintWarning(c.Stderr, "revisions %s are compacted, so a key that a client deleted on purpose in those may be created again", plan.Unseen)
+	if len(plan.Unseen) > 0 && plan.Created > 0 {
+		cli.PrintWarning(c.Stderr, "the history of %s is compacted, so a key that a client deleted on purpose there may be created again",
+			describeRevisions(plan.Unseen))
 	}
 }
 
@@ -251,7 +252,7 @@ func (c *keyChange) apply(plan *keys.Plan) error {
 	if err == nil && (result.Skipped > plan.Skipped || result.Skipped > previewKeys) {
 		err = c.listSkipped(plan, result.Skipped, true)
 	}
-	if plan.Unseen != unseen {
+	if !slices.Equal(plan.Unseen, unseen) {
 		c.warnOfUnseen(plan)
 	}
 	c.report(result, err == nil)

@@ -111,12 +111,12 @@ func (a *app) undo(cmd *cobra.Command, f *undoFlags, args []string) error {
 	copies := &copies{app: a, session: c.keySession, flags: f.copyFlags, keys: r}
 	u := keys.Undo{Options: c.planOptions(), Keys: r}
 	if f.snapshot != "" || f.backup != "" {
-		u.Copy = copies.with
+		u.Copy, u.History = copies.with, copies.eachDeletion
 	}
 	var plan *keys.Plan
 	err = c.reading("comparing", func(p *term.Progress) (err error) {
 		copies.progress = p
-		defer copies.close()
+		defer copies.closeAfter(0)
 		if u.Revisions, err = f.revisions(c.keySession, r, named, copies); err == nil {
 			plan, err = u.Plan(c.keySession.ctx, c.store)
 		}

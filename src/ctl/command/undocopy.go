@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -74,7 +75,7 @@ type copies struct {
 
 // with returns a copy that has a revision.
 func (c *copies) with(_ context.Context, revision int64) (*keys.Store, error) {
-	has := func(s *scratch.Source) bool { return s.CompactRevision <= revision && revision <= s.Revision }
+	has := func(s *scratch.Source) bool { return s.Has(revision) }
 	if !slices.ContainsFunc(c.opened, has) && (c.flags.backup != "" || len(c.opened) == 0) {
 		if _, err := c.open(revision, time.Time{}); err != nil {
 			return nil, err
@@ -88,6 +89,63 @@ func (c *copies) with(_ context.Context, revision int64) (*keys.Store, error) {
 		return nil, &oldSnapshotError{last.Revision, revision}
 	}
 	return nil, fmt.Errorf("revision %d is compacted in the copy too, which begins at revision %d; use an older one", revision, last.CompactRevision)
+}
+
+// eachDeletion is a keys.History. A state of the backup has only the history since its full copy's last compaction, so this reads
+// backward, one state at a time.
+func (c *copies) eachDeletion(ctx context.Context, r keys.Range, revisions keys.Span, visit func([]byte) error) (unseen keys.Revisions, err error) {
+	for rest := revisions; rest.First <= rest.Last; {
+		read, err := c.readLatest(ctx, r, rest, visit)
+		if err != nil {
+			return nil, fmt.Errorf("cannot read the deletions of %s: %w", describeRevisions(keys.Revisions{rest}), err)
+		}
+		if read == (keys.Span{}) {
+			return unseen.Add(rest), nil
+		}
+		if read.Last < rest.Last {
+			unseen = unseen.Add(keys.Span{First: read.Last + 1, Last: rest.Last})
+		}
+		rest.Last = read.First - 1
+	}
+	return unseen, nil
+}
+
+// readLatest visits the deletions in the latest part of a span that one copy has. It returns that part, or zero if there is none.
+func (c *copies) readLatest(ctx context.Context, r keys.Range, span keys.Span, visit func([]byte) error) (keys.Span, error) {
+	defer c.closeAfter(len(c.opened)) // a state that is needed only here takes disk space
+	source, err := c.nearest(span.Last, span.First)
+	if source == nil {
+		return keys.Span{}, err
+	}
+	part := keys.Span{First: max(span.First, source.CompactRevision), Last: min(span.Last, source.Revision)}
+	if part.First > part.Last {
+		return keys.Span{}, nil
+	}
+	c.progress.Detail("searching the copy for later deletions")
+	return part, source.EachDeletion(ctx, r.Key, r.End, part.First, part.Last, visit)
+}
+
+// nearest returns the snapshot, or a state of the backup that has a revision. If there is none, it returns the last state before
+// it, or nil if that is before oldest.
+func (c *copies) nearest(revision, oldest int64) (*scratch.Source, error) {
+	if i := slices.IndexFunc(c.opened, func(s *scratch.Source) bool { return c.flags.snapshot != "" || s.Has(revision) }); i >= 0 {
+		return c.opened[i], nil
+	}
+	source, err := c.open(revision, time.Time{})
+	gap, ok := errors.AsType[*scratch.UnavailableError](err)
+	if !ok || gap.Reached == 0 {
+		return source, err
+	}
+	if gap.Next != 0 { // the history of a full copy may reach back into the gap
+		if source, err = c.open(gap.Next, time.Time{}); err != nil || source.Has(revision) {
+			return source, err
+		}
+		c.closeAfter(len(c.opened) - 1)
+	}
+	if gap.Reached < oldest {
+		return nil, nil
+	}
+	return c.nearest(gap.Reached, oldest)
 }
 
 // firstAfter returns the first revision that the backup had not received at a time.
@@ -144,9 +202,10 @@ func (c *copies) release(source *scratch.Source) {
 	}
 }
 
-func (c *copies) close() {
-	for _, source := range c.opened {
+// closeAfter closes all copies but the first n.
+func (c *copies) closeAfter(n int) {
+	for _, source := range c.opened[n:] {
 		c.release(source)
 	}
-	c.opened = nil
+	c.opened = c.opened[:n]
 }

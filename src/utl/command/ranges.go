@@ -4,10 +4,12 @@ import (
 	"bufio"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/encoding/protodelim"
+	"google.golang.org/protobuf/proto"
 
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/pkg/cli"
@@ -20,8 +22,9 @@ func (a *app) rangesCommand() *cobra.Command {
 		Use:    "ranges FILE",
 		Hidden: true,
 		Short:  "Answer quoinctl's range requests from a snapshot",
-		Long: "Describe a snapshot in one line of JSON. Then answer each size-delimited RangeRequest on stdin with a\n" +
-			"RangeResponse, until stdin is closed. The file is not changed.",
+		Long: "Describe a snapshot in one line of JSON. Then answer the requests on stdin until it is closed. Each is a\n" +
+			"letter and a size-delimited message: R and a RangeRequest get a RangeResponse, and D and a\n" +
+			"WatchCreateRequest get a WatchResponse with the next deletions. The file is not changed.",
 		Example: cli.Examples(a.Name, "ranges backup.db < requests.bin"),
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -39,13 +42,13 @@ func (a *app) answerRanges(keys *storefile.Keys, requests *bufio.Reader) error {
 		return err
 	}
 	for {
-		request := new(pb.RangeRequest)
-		if err := protodelim.UnmarshalFrom(requests, request); errors.Is(err, io.EOF) {
+		kind, err := requests.ReadByte()
+		if errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {
 			return err
 		}
-		response, err := keys.Range(a.ctx, request)
+		response, err := a.answer(keys, kind, requests)
 		if err != nil {
 			return err
 		}
@@ -53,4 +56,22 @@ func (a *app) answerRanges(keys *storefile.Keys, requests *bufio.Reader) error {
 			return err
 		}
 	}
+}
+
+func (a *app) answer(keys *storefile.Keys, kind byte, requests *bufio.Reader) (proto.Message, error) {
+	switch kind {
+	case 'R':
+		request := new(pb.RangeRequest)
+		if err := protodelim.UnmarshalFrom(requests, request); err != nil {
+			return nil, err
+		}
+		return keys.Range(a.ctx, request)
+	case 'D':
+		request := new(pb.WatchCreateRequest)
+		if err := protodelim.UnmarshalFrom(requests, request); err != nil {
+			return nil, err
+		}
+		return keys.Deletions(a.ctx, request)
+	}
+	return nil, fmt.Errorf("unknown request %q; install quoinctl and quoinutl of the same version", kind)
 }

@@ -23,6 +23,7 @@ func TestRangesReadsEtcdSnapshotsInPlace(t *testing.T) {
 		must(t, err)
 		var stdin, stdout, stderr bytes.Buffer
 		for _, limit := range []int64{0, 1} {
+			stdin.WriteByte('R')
 			_, err := protodelim.MarshalTo(&stdin, &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Limit: limit})
 			must(t, err)
 		}

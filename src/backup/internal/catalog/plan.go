@@ -36,6 +36,13 @@ var ErrEmpty = errors.New("found no full copy: check the URL, or create one with
 // ErrAmbiguous means that a selection may mean more than one timeline.
 var ErrAmbiguous = errors.New("choose a timeline with --timeline")
 
+// A GapError means that a timeline ends, or lacks increments, before the selected revision.
+type GapError struct {
+	error
+	// Reached is the last revision before that which can be restored. Next is that of the first full copy after it, or 0.
+	Reached, Next int64
+}
+
 const seeList = "`quoin-backup list` shows what can be restored"
 
 // Plan resolves a selection. It never falls back to an older state than the selected one. For At, it stops at the last increment
@@ -155,7 +162,13 @@ func (c Catalog) explainNoCopy(s Selection) error {
 func (t *Timeline) Plan(base *Copy, revision int64) (*Plan, error) {
 	chain, reached := t.Chain(base.Last, revision, func(Entry) bool { return true })
 	if reached < revision {
-		return nil, t.explainGap(reached, revision)
+		gap := &GapError{error: t.explainGap(reached, revision), Reached: reached}
+		for _, c := range t.Copies {
+			if c.Last > revision && (gap.Next == 0 || c.Last < gap.Next) {
+				gap.Next = c.Last
+			}
+		}
+		return nil, gap
 	}
 	return &Plan{Timeline: t, Copy: base, Increments: chain, Revision: revision}, nil
 }

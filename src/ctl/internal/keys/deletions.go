@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"hash/maphash"
+	"slices"
 	"sync"
 	"time"
 
@@ -42,9 +43,9 @@ type deletions struct {
 
 	mu      sync.Mutex // guards the fields below
 	deleted keySet
-	reached int64 // deleted is complete up to this revision, apart from unseen
-	unseen  Span  // the revisions that were compacted, or zero
-	err     error // why the watch has ended
+	reached int64     // deleted is complete up to this revision, apart from unseen
+	unseen  Revisions // those that were compacted
+	err     error     // why the watch has ended
 }
 
 // followDeletions starts a watch after a revision. It outlasts ctx, since an interrupted Apply still needs it. The caller calls stop.
@@ -71,9 +72,13 @@ func (d *deletions) record(e *mvccpb.Event) error {
 	if e.Type != mvccpb.Event_DELETE {
 		return nil
 	}
+	return d.add(e.Kv.Key)
+}
+
+func (d *deletions) add(key []byte) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.deleted.add(e.Kv.Key)
+	return d.deleted.add(key)
 }
 
 func (d *deletions) advance(revision int64) error {
@@ -86,10 +91,31 @@ func (d *deletions) advance(revision int64) error {
 func (d *deletions) skip(oldest int64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.unseen.First == 0 {
-		d.unseen.First = d.reached + 1
+	d.unseen = d.unseen.Add(Span{d.reached + 1, oldest - 1})
+	d.reached = oldest - 1
+	return nil
+}
+
+// A History calls visit for each deletion in a range in some compacted revisions. It returns the revisions that it does not have.
+type History func(ctx context.Context, r Range, revisions Span, visit func(key []byte) error) (unseen Revisions, err error)
+
+// recall looks up the unseen revisions in another history. After an error, d is incomplete.
+func (d *deletions) recall(ctx context.Context, history History) error {
+	d.mu.Lock()
+	compacted := d.unseen
+	d.unseen = nil
+	d.mu.Unlock()
+	for _, span := range compacted {
+		unseen, err := history(ctx, d.keys, span, d.add)
+		if err != nil {
+			return err
+		}
+		d.mu.Lock()
+		for _, rest := range unseen {
+			d.unseen = d.unseen.Add(rest)
+		}
+		d.mu.Unlock()
 	}
-	d.unseen.Last, d.reached = oldest-1, oldest-1
 	return nil
 }
 
@@ -101,7 +127,7 @@ func (d *deletions) has(key []byte) (bool, error) {
 }
 
 // catchUp waits until the deletions up to the current revision are known. It returns the revisions that it could not see.
-func (d *deletions) catchUp(ctx context.Context) (unseen Span, err error) {
+func (d *deletions) catchUp(ctx context.Context) (unseen Revisions, err error) {
 	head, err := d.store.Head(ctx, d.keys)
 	if err != nil {
 		return unseen, err
@@ -110,7 +136,7 @@ func (d *deletions) catchUp(ctx context.Context) (unseen Span, err error) {
 	defer poll.Stop()
 	for last, advanced := int64(0), time.Now(); ; {
 		d.mu.Lock()
-		reached, unseen, err := d.reached, d.unseen, d.err
+		reached, unseen, err := d.reached, slices.Clone(d.unseen), d.err
 		d.mu.Unlock()
 		switch {
 		case reached >= head || err != nil:

@@ -102,8 +102,8 @@ type Plan struct {
 	Counts
 	// Until is the revision after which a write makes the plan skip a key.
 	Until int64
-	// Unseen are compacted revisions after Until, or zero. The plan may create a key that was deleted in those.
-	Unseen Span
+	// Unseen are compacted revisions after Until that no copy has either. The plan may create a key that was deleted in those.
+	Unseen Revisions
 	// Kubernetes is set if a write affects its keys.
 	Kubernetes bool
 
@@ -115,6 +115,7 @@ type Plan struct {
 	largest   Write
 	leases    map[int64]bool // whether each exists
 	deletions *deletions     // nil until a key is to be created
+	history   History        // nil if there is no copy
 }
 
 // Options apply to every kind of plan.
@@ -162,6 +163,17 @@ func (p *Plan) follow(ctx context.Context, s *Store) (err error) {
 	return err
 }
 
+// followWithHistory is follow while the plan is made, when a copy can supply the compacted revisions.
+func (p *Plan) followWithHistory(ctx context.Context, s *Store) error {
+	if err := p.follow(ctx, s); err != nil || p.history == nil || len(p.Unseen) == 0 {
+		return err
+	}
+	if err := p.deletions.recall(ctx, p.history); err != nil {
+		return err
+	}
+	return p.follow(ctx, s)
+}
+
 // consider plans a write to a key whose present state is now, unless it is needless or must be skipped.
 func (p *Plan) consider(ctx context.Context, s *Store, w Write, now *mvccpb.KeyValue) error {
 	w.Seen = now.GetModRevision()
@@ -172,7 +184,7 @@ func (p *Plan) consider(ctx context.Context, s *Store, w Write, now *mvccpb.KeyV
 	case w.Seen > p.Until:
 		return p.skip(&p.Counts, w.Key, WrittenSince)
 	case w.creates() && p.deletions == nil:
-		if err := p.follow(ctx, s); err != nil {
+		if err := p.followWithHistory(ctx, s); err != nil {
 			return err
 		}
 	}

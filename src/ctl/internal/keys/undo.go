@@ -23,6 +23,8 @@ type Undo struct {
 	Revisions Revisions
 	// Copy returns a snapshot or a backup that has a compacted revision, and has passed CheckCopy. It may be nil.
 	Copy func(ctx context.Context, revision int64) (*Store, error)
+	// History reads later deletions from the same copy. It may be nil. Only Plan calls it.
+	History History
 }
 
 // Plan finds the writes that return each key that the revisions have changed to its state before them. It skips the keys that
@@ -33,6 +35,7 @@ func (u Undo) Plan(ctx context.Context, s *Store) (p *Plan, err error) {
 	}
 	err = RestartIfCompacted(func() error {
 		p = newPlan(u.Keys, u.Revisions.Bounds().Last, u.Options)
+		p.history = u.History
 		err := (&undoer{Undo: u, store: s, plan: p, others: keySet{}, shared: keySet{}}).run(ctx)
 		if err != nil {
 			p.Close()

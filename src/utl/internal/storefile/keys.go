@@ -1,6 +1,7 @@
 package storefile
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -73,6 +74,30 @@ func (k *Keys) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse
 	})
 	response.Count, response.More = info.Count, info.More
 	return response, err
+}
+
+// historyPageBytes is about how much of the history one call of Deletions reads.
+const historyPageBytes = 4 << 20
+
+// Deletions returns the deletions in a range from the request's start revision on, in whole revisions. The header has the last revision
+// that was read; the caller continues after it. Errors: those of mvcc.Store.Changes.
+func (k *Keys) Deletions(ctx context.Context, r *pb.WatchCreateRequest) (*pb.WatchResponse, error) {
+	response := new(pb.WatchResponse)
+	next, err := k.kv.Changes(ctx, r.StartRevision, historyPageBytes, func(c mvcc.Change) {
+		if c.Tombstone && inRange(c.Key, r.Key, r.RangeEnd) {
+			deleted := &mvccpb.KeyValue{Key: c.Key, ModRevision: c.Revision}
+			response.Events = append(response.Events, &mvccpb.Event{Type: mvccpb.Event_DELETE, Kv: deleted})
+		}
+	})
+	response.Header = &pb.ResponseHeader{Revision: next - 1}
+	return response, err
+}
+
+func inRange(key, from, end []byte) bool {
+	if len(end) == 0 {
+		return bytes.Equal(key, from)
+	}
+	return bytes.Compare(key, from) >= 0 && (string(end) == "\x00" || bytes.Compare(key, end) < 0)
 }
 
 // Close closes the file.

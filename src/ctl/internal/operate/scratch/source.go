@@ -48,8 +48,20 @@ type Source struct {
 	// Warnings are for the operator. One may say that the backup does not reach the requested time.
 	Warnings []string
 
-	reader, lender *child // lender is nil for a snapshot
+	reader, lender *child        // lender is nil for a snapshot
+	turn           chan struct{} // holds a value during an exchange with reader
 }
+
+// An UnavailableError means that a backup's catalog was read, but yields no such state.
+type UnavailableError struct {
+	Reason string
+	// Reached is the last state before the requested revision, if the backup ends or has a gap there. Otherwise it is 0.
+	Reached int64
+	// Next is the revision of the first full copy after such a gap, or 0.
+	Next int64
+}
+
+func (e *UnavailableError) Error() string { return "quoin-backup: " + e.Reason }
 
 // OpenSource opens a snapshot in place, or a private, temporary copy of a backup. ctx bounds only the opening. The caller must call
 // Close. If this process is killed instead, the children exit and remove the copy.
@@ -67,7 +79,7 @@ func OpenSource(ctx context.Context, o SourceOptions) (*Source, error) {
 		}
 		o.ProgramDir = filepath.Dir(self)
 	}
-	s := new(Source)
+	s := &Source{turn: make(chan struct{}, 1)}
 	if err := s.open(ctx, o); err != nil {
 		_ = s.Close() // it would repeat the failure
 		if ctx.Err() != nil {
@@ -141,16 +153,25 @@ func (s *Source) borrow(ctx context.Context, o SourceOptions) (path string, err 
 		return "", err
 	}
 	var loan struct {
-		Path      string
-		ClusterID uint64
-		Time      time.Time
-		Warnings  []string
+		Path        string
+		ClusterID   uint64
+		Time        time.Time
+		Warnings    []string
+		Unavailable *UnavailableError
 	}
 	if err := s.lender.await(ctx, &loan); err != nil {
 		return "", err
 	}
+	if loan.Unavailable != nil {
+		return "", loan.Unavailable
+	}
 	s.ClusterID, s.Time, s.Warnings = loan.ClusterID, loan.Time, loan.Warnings
 	return loan.Path, nil
+}
+
+// Has reports whether a revision can be read.
+func (s *Source) Has(revision int64) bool {
+	return s.CompactRevision <= revision && revision <= s.Revision
 }
 
 // Close stops the children, and waits until the copy of a backup is removed. It may be called again.

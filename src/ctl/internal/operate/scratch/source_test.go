@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	fmt.Println(`{"Revision":9,"CompactRevision":4,"MemberIDs":[18446744073709551615]}`)
 	for in := bufio.NewReader(os.Stdin); ; {
 		request := new(pb.RangeRequest)
-		if protodelim.UnmarshalFrom(in, request) != nil {
+		if kind, _ := in.ReadByte(); kind != 'R' || protodelim.UnmarshalFrom(in, request) != nil {
 			return
 		}
 		if string(request.Key) == "damaged" {
