@@ -288,6 +288,17 @@ var _ = Describe("quoinctl undo", func() {
 		Expect(b.contents()).To(Equal(keyValues{numberedKey(0): want[numberedKey(0)], "other": ""}))
 	})
 
+	It("writes nothing if the state after the mistake is in the backup, but cannot be read", func() {
+		b.fill(3, 4, 128)
+		b.exits(0, "quoin-backup once --to $PWD/backup --endpoints $ETCDCTL_ENDPOINTS && find backup -type f >earlier")
+		mistake := b.deletePrefix("k/")
+		b.exits(0, "quoin-backup once --to $PWD/backup --endpoints $ETCDCTL_ENDPOINTS")
+		b.compact()
+		b.exits(0, "truncate -s 100 $(ls -S $(find backup -type f | grep -vxFf earlier) | head -1)")
+		Expect(b.exits(1, "quoinctl undo %d --yes --backup $PWD/backup", mistake)).To(HavePrefix("Error: quoin-backup: "))
+		Expect(b.contents()).To(BeEmpty())
+	})
+
 	It("does not warn if the copy has all compacted revisions", func() {
 		want := b.fill(2, 4, 128)
 		mistake := b.deletePrefix("k/")

@@ -63,6 +63,13 @@ func (e *oldSnapshotError) Error() string {
 	return fmt.Sprintf("the snapshot ends at revision %d, so it may lack changes up to revision %d", e.newest, e.needed)
 }
 
+func (*oldSnapshotError) Is(target error) bool { return target == keys.ErrNotInCopy }
+
+// A backupGapError means that a backup ends, or has a gap, before the revision that undo needs.
+type backupGapError struct{ error }
+
+func (backupGapError) Is(target error) bool { return target == keys.ErrNotInCopy }
+
 // copies opens the snapshot, or states of the backup, when they are first needed.
 type copies struct {
 	app      *app
@@ -77,7 +84,11 @@ type copies struct {
 func (c *copies) with(_ context.Context, revision int64) (*keys.Store, error) {
 	has := func(s *scratch.Source) bool { return s.Has(revision) }
 	if !slices.ContainsFunc(c.opened, has) && (c.flags.backup != "" || len(c.opened) == 0) {
-		if _, err := c.open(revision, time.Time{}); err != nil {
+		_, err := c.open(revision, time.Time{})
+		if gap, ok := errors.AsType[*scratch.UnavailableError](err); ok && gap.Reached != 0 {
+			return nil, backupGapError{err}
+		}
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -15,6 +15,9 @@ type CompactedError struct{ Revision int64 }
 
 func (e *CompactedError) Error() string { return fmt.Sprintf("revision %d is compacted", e.Revision) }
 
+// ErrNotInCopy matches the errors of Undo.Copy which mean that the copy ends, or has a gap, before the revision.
+var ErrNotInCopy = errors.New("the copy does not have that revision")
+
 // Undo describes the changes to revert.
 type Undo struct {
 	Options
@@ -60,18 +63,17 @@ type undoer struct {
 func (u *undoer) run(ctx context.Context) error {
 	span := u.Revisions.Bounds()
 	after, err := u.storeWith(ctx, span.Last)
-	if errors.Is(err, ErrOtherHistory) {
+	afterRevision := span.Last
+	// Without a copy, the earlier revision is compacted too, and the error should name that one.
+	if _, noCopy := errors.AsType[*CompactedError](err); noCopy || errors.Is(err, ErrNotInCopy) {
+		// The current keys tell which were written in the span, but not when the missing ones were deleted.
+		after, afterRevision = u.store, 0
+	} else if err != nil {
 		return err
 	}
-	afterRevision := span.Last
-	if err != nil { // The current keys tell which were written in the span, but not when the missing ones were deleted.
-		after, afterRevision = u.store, 0
-	}
-	before, beforeErr := u.storeWith(ctx, span.First-1)
+	before, err := u.storeWith(ctx, span.First-1)
 	switch {
-	case beforeErr != nil:
-		return beforeErr
-	case before == u.store && err != nil: // the cluster has the later revision too, so that was another failure
+	case err != nil:
 		return err
 	case before == u.store:
 		if err := u.survey(ctx); err != nil || u.plan.keys == (Range{}) {
