@@ -434,6 +434,14 @@ var _ = Describe("quoinctl export and import", func() {
 		Expect(b.exits(0, "cmp keys.jsonl copy && ls")).To(Equal("copy\nkeys.jsonl\n"))
 	})
 
+	It("replace a file by an export without keys only if it has none", func() {
+		b.fill(2, 4, 10)
+		b.exits(0, "quoinctl export --prefix k/ -o good.jsonl && cp good.jsonl copy")
+		Expect(b.exits(1, "quoinctl export --prefix typo/ -o good.jsonl")).To(ContainSubstring("remove the file first"))
+		Expect(b.exits(0, "cmp good.jsonl copy && ls")).To(Equal("copy\ngood.jsonl\n"))
+		b.exits(0, "set -e; touch blank; for file in new new blank; do quoinctl export --prefix typo/ -o $file; done; cmp new blank")
+	})
+
 	It("refuse an empty guard or revision, as from an unset variable", func() {
 		b.put("k", "")
 		b.exits(0, "quoinctl export --output keys.jsonl")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -75,6 +76,9 @@ func (a *app) export(cmd *cobra.Command, f *exportFlags, args []string) error {
 	write := func(w io.Writer) (err error) {
 		reader = s.store.Reader(r, revision)
 		count, err = keys.Export(s.ctx, reader, w)
+		if err == nil && count == 0 && f.output != "-" {
+			return checkNothingIsLost(f.output)
+		}
 		return err
 	}
 	if f.output == "-" {
@@ -95,6 +99,22 @@ func (a *app) export(cmd *cobra.Command, f *exportFlags, args []string) error {
 		cli.PrintWarning(a.Stderr, "the key %s does not exist; to export the keys below it, add --prefix", keys.Label(r.Key))
 	}
 	return nil
+}
+
+// checkNothingIsLost keeps an export without keys, as of a mistyped prefix, from replacing a file that has some.
+func checkNothingIsLost(path string) error {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // saveOutput reports what is wrong with the path
+		return nil
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if keys.IsEmptyExport(file) {
+		return nil
+	}
+	return fmt.Errorf("the range has no keys, so %s was not replaced; check the range and the endpoints, or remove the file first", path)
 }
 
 func (a *app) exportToStdout(s *keySession, write func(io.Writer) error) error {

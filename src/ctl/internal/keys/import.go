@@ -44,6 +44,19 @@ func ReadFile(r io.Reader, rules FileRules) (*File, error) {
 	return f, nil
 }
 
+// IsEmptyExport reports whether r has nothing but the marks of an export. It stops reading at anything else.
+func IsEmptyExport(r io.Reader) bool {
+	for objects := newObjectReader(r, input.Limit{Bytes: 1 << 10}); ; {
+		object, _, err := objects.next()
+		if err != nil {
+			return errors.Is(err, io.EOF)
+		}
+		if mark, _, err := parseRecord(object); err != nil || mark == "" {
+			return false
+		}
+	}
+}
+
 // Range returns the smallest range that has the keys, or all keys if the file has none.
 func (f *File) Range() Range { return cmp.Or(f.keys, Prefix("")) }
 
