@@ -311,6 +311,50 @@ var _ = Describe("quoinctl undo", func() {
 		Expect(b.contents()).To(Equal(keyValues{numberedKey(0): want[numberedKey(0)], "other": ""}))
 	})
 
+	It("names the cluster of a foreign backup, whichever revisions that has", func() {
+		other := startKeyBench(cluster.Options{Members: 1})
+		other.exits(0, "quoin-backup once --to %s/behind --endpoints $ETCDCTL_ENDPOINTS", b.dir)
+		other.fill(20, 1, 1)
+		other.exits(0, "quoin-backup once --to %s/ahead --endpoints $ETCDCTL_ENDPOINTS", b.dir)
+		b.exits(0, "quoin-backup once --to $PWD/own --endpoints $ETCDCTL_ENDPOINTS")
+		b.fill(3, 1, 1)
+		mistake := b.deletePrefix("k/")
+		b.compact()
+		for _, backup := range []string{"behind", "ahead"} {
+			Expect(b.exits(1, "quoinctl undo %d --yes --backup $PWD/%s", mistake, backup)).To(ContainSubstring("it is a backup of cluster"))
+		}
+		Expect(b.exits(1, "quoinctl undo %d --yes --backup $PWD/own", mistake)).To(ContainSubstring("is not backed up"))
+	})
+
+	It("warns if no key of a copy could be compared with the cluster", func() {
+		const warning = "no key of the copy could be compared"
+		b.put("stays", "")
+		b.put("k", "")
+		b.exits(0, "quoinctl snapshot save copy.db")
+		mistake := b.deletePrefix("k")
+		b.compact()
+		Expect(b.exits(0, "quoinctl undo %d --dry-run --snapshot copy.db", mistake)).NotTo(ContainSubstring(warning))
+		b.deletePrefix("stays")
+		Expect(b.exits(128, "quoinctl undo %d --snapshot copy.db", mistake)).To(ContainSubstring(warning))
+	})
+
+	itAlsoProxied("accepts the cluster's own snapshot, and no other", Label(proxyLabel), func() {
+		other := startKeyBench(cluster.Options{Members: 1})
+		other.exits(0, "quoinctl snapshot save %s/foreign.db", b.dir)
+		want := b.fill(3, 4, 128)
+		b.exits(0, "quoinctl snapshot save own.db")
+		mistake := b.deletePrefix("k/")
+		b.compact()
+		refusal := "another cluster"
+		if proxied() {
+			b.env = append(b.env, "ETCDCTL_ENDPOINTS="+frontend(b.cluster, b.cluster.Members[0]).ClientURL)
+			refusal = "set --endpoints to a member"
+		}
+		Expect(b.exits(1, "quoinctl undo %d --yes --snapshot foreign.db", mistake)).To(ContainSubstring(refusal))
+		b.exits(0, "quoinctl undo %d --yes --snapshot own.db", mistake)
+		Expect(b.contents()).To(Equal(want))
+	})
+
 	It("refuses a copy of an earlier cluster that had the same members", func() {
 		b.put("k/earlier", "")
 		b.put("earlier", "")

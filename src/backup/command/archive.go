@@ -117,7 +117,7 @@ func parseTime(text string) (time.Time, error) {
 	return time.Time{}, errors.New("specify a date, time and time zone, such as 2026-03-01T14:30:00Z or 2026-03-01T15:30+01:00")
 }
 
-// job resolves the selection. If it is ambiguous, job lists the timelines.
+// job resolves the selection. If it is ambiguous, job lists the timelines. It returns the catalog also if the selection fails.
 func (a *app) job(ctx context.Context, f *selectionFlags) (*rebuild.Job, catalog.Catalog, error) {
 	if f.Revision != 0 && !f.At.IsZero() {
 		return nil, nil, cli.Usagef("specify --at or --revision, not both")
@@ -134,7 +134,7 @@ func (a *app) job(ctx context.Context, f *selectionFlags) (*rebuild.Job, catalog
 		a.printTimelines(cat)
 	}
 	if err != nil {
-		return nil, nil, err
+		return nil, cat, err
 	}
 	agent.WarnOfWrongDates(a.log, p.Timeline)
 	if t := p.Timeline; !f.At.IsZero() && f.At.After(t.Reach(p.Copy).Time()) {

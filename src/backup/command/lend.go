@@ -38,6 +38,8 @@ type loan struct {
 
 type unavailable struct {
 	Reason string
+	// ClusterIDs are those of all timelines.
+	ClusterIDs []uint64
 	// Reached and Next are those of a catalog.GapError, or 0.
 	Reached, Next int64
 }
@@ -72,9 +74,9 @@ func (a *app) lendCommand() *cobra.Command {
 			}()
 			var result loan
 			a.log = a.log.WithOptions(zap.Hooks(result.noteWarning))
-			j, _, err := a.job(ctx, &f)
+			j, cat, err := a.job(ctx, &f)
 			if err != nil {
-				return errors.Join(err, a.describeUnavailable(err))
+				return errors.Join(err, a.describeUnavailable(cat, err))
 			}
 			parent := cmp.Or(tempDir, rebuild.DefaultWorkDir())
 			err = rebuild.WithWorkDir(parent, func(dir string) error { return a.lend(ctx, j, dir, &result) })
@@ -90,12 +92,18 @@ func (a *app) lendCommand() *cobra.Command {
 }
 
 // describeUnavailable lets quoinctl tell a state that the backup lacks from a failure to read it.
-func (a *app) describeUnavailable(err error) error {
-	gap, ok := errors.AsType[*catalog.GapError](err)
-	if !ok {
+func (a *app) describeUnavailable(cat catalog.Catalog, err error) error {
+	if len(cat) == 0 || errors.Is(err, catalog.ErrAmbiguous) { // the latter has printed the timelines
 		return nil
 	}
-	return json.NewEncoder(a.Stdout).Encode(&loan{Unavailable: &unavailable{Reason: err.Error(), Reached: gap.Reached, Next: gap.Next}})
+	result := &unavailable{Reason: err.Error()}
+	for _, t := range cat {
+		result.ClusterIDs = append(result.ClusterIDs, t.ID.Cluster)
+	}
+	if gap, ok := errors.AsType[*catalog.GapError](err); ok {
+		result.Reached, result.Next = gap.Reached, gap.Next
+	}
+	return json.NewEncoder(a.Stdout).Encode(&loan{Unavailable: result})
 }
 
 func (a *app) lend(ctx context.Context, j *rebuild.Job, dir string, result *loan) error {

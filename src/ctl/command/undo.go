@@ -126,6 +126,7 @@ func (a *app) undo(cmd *cobra.Command, f *undoFlags, args []string) error {
 		return c.failure(a.explainUndo(c.keySession, u, err))
 	}
 	defer plan.Close()
+	c.warnings = append(c.warnings, copies.warnings()...)
 	c.scope, c.scopeWords = r, f.words(args)
 	c.repeat = slices.Concat([]string{"undo", u.Revisions.String(), "--yes"}, f.copyFlags.arguments(), c.scopeWords)
 	if len(u.Revisions) > 0 {

@@ -78,6 +78,8 @@ type copies struct {
 	keys     keys.Range // of the undo
 	progress *term.Progress
 	opened   []*scratch.Source
+	// checked is set once a copy was compared with the cluster, and confirmed if there was something to compare.
+	checked, confirmed bool
 }
 
 // with returns a copy that has a revision.
@@ -179,7 +181,7 @@ func (c *copies) open(revision int64, at time.Time) (*scratch.Source, error) {
 		BackupFlags: c.flags.backupArguments(), Env: c.app.Env, Progress: c.progress.Detail,
 	})
 	if err != nil {
-		return nil, err
+		return nil, c.explainUnavailable(err)
 	}
 	if err := c.checkOrigin(source); err != nil {
 		c.release(source)
@@ -200,11 +202,51 @@ func (c *copies) checkOrigin(source *scratch.Source) error {
 	if err != nil {
 		return err
 	}
-	sharesMember := slices.ContainsFunc(list.Members, func(m *client.Member) bool { return slices.Contains(source.MemberIDs, m.ID) })
-	if sharesMember || source.ClusterID != 0 && source.ClusterID == list.Header.GetClusterId() {
-		return c.session.store.CheckCopy(c.session.ctx, &keys.Store{Get: source.KV.Get}, source.Revision, c.keys)
+	cluster, responder, err := c.session.store.Identity(c.session.ctx, c.keys)
+	if err != nil {
+		return err
+	}
+	sharesMember := slices.Contains(source.MemberIDs, responder) ||
+		slices.ContainsFunc(list.Members, func(m *client.Member) bool { return slices.Contains(source.MemberIDs, m.ID) })
+	proxied := !slices.ContainsFunc(list.Members, func(m *client.Member) bool { return m.ID == responder })
+	switch {
+	case sharesMember || source.ClusterID != 0 && source.ClusterID == cluster:
+		confirmed, err := c.session.store.CheckCopy(c.session.ctx, &keys.Store{Get: source.KV.Get}, source.Revision, c.keys)
+		c.checked, c.confirmed = true, c.confirmed || confirmed
+		return err
+	case source.ClusterID != 0:
+		return otherClusterError(source.ClusterID, cluster)
+	case proxied:
+		return errors.New("cannot tell whether the snapshot is from this cluster: it does not have the member that responds, " +
+			"and a gRPC proxy hides the others; set --endpoints to a member")
 	}
 	return fmt.Errorf("%w: it has none of this cluster's members", keys.ErrOtherHistory)
+}
+
+// explainUnavailable replaces the reason why a backup lacks a state if it has nothing of this cluster.
+func (c *copies) explainUnavailable(err error) error {
+	unavailable, ok := errors.AsType[*scratch.UnavailableError](err)
+	if !ok || len(unavailable.ClusterIDs) == 0 {
+		return err
+	}
+	cluster, _, lookupErr := c.session.store.Identity(c.session.ctx, c.keys)
+	if lookupErr != nil || slices.Contains(unavailable.ClusterIDs, cluster) {
+		return err
+	}
+	return otherClusterError(unavailable.ClusterIDs[0], cluster)
+}
+
+func otherClusterError(backedUp, cluster uint64) error {
+	return fmt.Errorf("%w: it is a backup of cluster %x, but this is cluster %x", keys.ErrOtherHistory, backedUp, cluster)
+}
+
+// warnings belong in the preview.
+func (c *copies) warnings() []string {
+	if !c.checked || c.confirmed {
+		return nil
+	}
+	return []string{"no key of the copy could be compared with the cluster, since all were written or deleted later; " +
+		"a restored or wiped cluster keeps its IDs, so make sure that the copy is not from before that"}
 }
 
 func (c *copies) release(source *scratch.Source) {

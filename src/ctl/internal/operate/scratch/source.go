@@ -55,6 +55,8 @@ type Source struct {
 // An UnavailableError means that a backup's catalog was read, but yields no such state.
 type UnavailableError struct {
 	Reason string
+	// ClusterIDs are those of the backup's timelines.
+	ClusterIDs []uint64
 	// Reached is the last state before the requested revision, if the backup ends or has a gap there. Otherwise it is 0.
 	Reached int64
 	// Next is the revision of the first full copy after such a gap, or 0.
