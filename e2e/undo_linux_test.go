@@ -25,6 +25,7 @@ const (
 	keysSkipped = 7
 	takeBack    = "To take these writes back"
 	continueIt  = "continue with"
+	twoKeys     = `{"key":"a1","value":""} {"key":"b1","value":""}`
 )
 
 var _ = Describe("quoinctl undo", func() {
@@ -391,12 +392,42 @@ var _ = Describe("quoinctl undo", func() {
 		Expect(b.contents()).To(Equal(want))
 	})
 
+	It("says what its arguments should be", func() {
+		for _, since := range []string{"14:30", "1d"} {
+			Expect(b.exits(128, "quoinctl undo --since %s", since)).To(And(ContainSubstring("2027-01-09T14:30"), ContainSubstring("24h")))
+		}
+		Expect(b.exits(128, "quoinctl undo --prefix k/ 4711")).To(ContainSubstring("the revision comes before the key"))
+		b.compact()
+		Expect(b.exits(0, "quoinctl undo --list")).To(ContainSubstring("--snapshot FILE"))
+	})
+
+	It("says that it has written nothing if its first transaction is refused", func() {
+		mistake := b.put("k", "")
+		b.relay(&keyRelay{onTxn: func(int64, func()) error { return rpctypes.ErrGRPCNoSpace }})
+		Expect(b.exits(1, "quoinctl undo %d --yes", mistake)).To(ContainSubstring("Stopped before any key was written."))
+	})
+
+	It("takes an import back with no more permission than the import needed", func() {
+		b.exits(0, "set -e; quoinctl user add root:long-enough; quoinctl user add app:long-enough; quoinctl role add app; "+
+			"quoinctl role grant-permission app readwrite a c; quoinctl role grant-permission app readwrite single; "+
+			"quoinctl user grant-role app app; quoinctl auth enable")
+		b.env = append(b.env, "ETCDCTL_USER=app:long-enough")
+		for _, file := range []string{twoKeys, `{"key":"single","value":""}`} {
+			b.exits(0, "%s --yes", printedCommand(b.exits(0, "quoinctl import - --yes <<<'%s'", file), takeBack))
+		}
+		b.exits(0, "ETCDCTL_USER=root:long-enough quoinctl auth disable")
+		Expect(b.contents()).To(BeEmpty())
+	})
+
 	It("needs permission only for its range", func() {
 		want := b.fill(3, 4, 128)
 		mistake := b.deletePrefix("k/")
 		b.exits(0, "set -e; quoinctl user add root:long-enough; quoinctl user add app:long-enough; quoinctl role add app; "+
 			"quoinctl role grant-permission app readwrite k/ --prefix; quoinctl user grant-role app app; quoinctl auth enable")
 		Expect(b.exits(1, "quoinctl --user app:long-enough undo %d --yes", mistake)).To(ContainSubstring("permission denied"))
+		for _, line := range []string{"undo --list", "undo --list --from-key k/", "undo head", "export", "import - <<<'" + twoKeys + "'"} {
+			Expect(b.exits(1, "quoinctl --user app:long-enough %s", line)).To(MatchRegexp("permission denied; .*--prefix PREFIX"))
+		}
 		Expect(b.exits(0, "quoinctl --user app:long-enough undo %d --prefix k/ --yes", mistake)).NotTo(ContainSubstring("long-enough"))
 		b.exits(0, "set -e; export ETCDCTL_USER=root:long-enough; quoinctl snapshot save copy.db; quoinctl del --prefix k/; "+
 			"quoinctl compaction %d", mistake+2)

@@ -63,6 +63,7 @@ func (a *app) export(cmd *cobra.Command, f *exportFlags, args []string) error {
 		return err
 	}
 	defer s.close()
+	s.ifDenied = narrowerRange(r)
 	if err := a.requireSimple(cmd); err != nil {
 		return err
 	}

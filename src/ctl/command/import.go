@@ -75,10 +75,8 @@ func (a *app) importFile(cmd *cobra.Command, f *importFlags, path string) error 
 		return c.failure(err)
 	}
 	defer file.Close()
-	prefix, _, _ := strings.Cut(file.Prefix, "\x00") // a command line cannot have that byte
-	if c.scope = keys.Prefix(prefix); prefix != "" {
-		c.scopeWords = append([]string{"--prefix"}, literal(prefix)...)
-	}
+	c.ifDenied = "the user must be allowed to read everything from the file's first key to its last; " +
+		"import one permitted prefix at a time, as written by `export --prefix PREFIX`"
 	i := keys.Import{Options: c.planOptions(), Overwrite: f.overwrite, WithoutLeases: f.withoutLeases}
 	if f.until != "" {
 		if i.Until, err = resolveRevision(f.until, func() (int64, error) { return c.store.Head(ctx, file.Range()) }); err != nil {
@@ -94,12 +92,45 @@ func (a *app) importFile(cmd *cobra.Command, f *importFlags, path string) error 
 		return c.failure(err)
 	}
 	defer plan.Close()
+	if err := c.chooseScope(file); err != nil {
+		return c.failure(err)
+	}
 	c.repeat = f.repeat(plan.Until, path)
 	c.advice = map[keys.Reason]string{
 		keys.Exists:       "To replace keys that exist, add --overwrite.",
 		keys.LeaseExpired: "To import leased keys as permanent ones, add --without-leases.",
 	}
 	return c.run(plan)
+}
+
+// chooseScope sets the range of the command that takes an import back. That is the file's common prefix, unless the user may not
+// read all of it. A command line cannot have a NUL byte, so it cannot name the file's exact range.
+func (c *keyChange) chooseScope(file *keys.File) error {
+	prefix, _, _ := strings.Cut(file.Prefix, "\x00")
+	if c.scope = keys.Prefix(prefix); prefix != "" {
+		c.scopeWords = append([]string{"--prefix"}, literal(prefix)...)
+	}
+	if allowed, err := c.store.MayRead(c.keySession.ctx, c.scope); allowed || err != nil {
+		return err
+	}
+	first, last := file.Range().Key, strings.TrimSuffix(file.Range().End, "\x00")
+	candidates := []keys.Range{{Key: first, End: keys.Prefix(last).End}, {Key: first, End: last + "\x01"}}
+	if first == last {
+		candidates = []keys.Range{{Key: first}}
+	}
+	for _, r := range candidates {
+		allowed, err := c.store.MayRead(c.keySession.ctx, r)
+		if err != nil {
+			return err
+		}
+		if allowed && !strings.Contains(r.Key+r.End, "\x00") {
+			if c.scope, c.scopeWords = r, literal(r.Key); r.End != "" {
+				c.scopeWords = literal(r.Key, r.End)
+			}
+			break
+		}
+	}
+	return nil
 }
 
 // repeat returns the arguments that finish this import, and keep what clients write in the meantime.

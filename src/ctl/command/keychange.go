@@ -266,13 +266,19 @@ func (c *keyChange) apply(plan *keys.Plan) error {
 }
 
 func (c *keyChange) report(result keys.Result, done bool) {
-	outcome := "Stopped"
-	if done {
-		outcome = "Done"
-	}
-	c.runner.Printf("%s: %s.", outcome, describeCounts(result.Counts, "created", "changed", "deleted", "skipped"))
-	if result.Uncertain {
-		c.runner.Printf("One more transaction may have been applied.")
+	counts := describeCounts(result.Counts, "created", "changed", "deleted", "skipped")
+	switch {
+	case done:
+		c.runner.Printf("Done: %s.", counts)
+	case result.Counts != keys.Counts{}:
+		c.runner.Printf("Stopped: %s.", counts)
+		if result.Uncertain {
+			c.runner.Printf("One more transaction may have been applied.")
+		}
+	case result.Uncertain:
+		c.runner.Printf("Stopped at the first transaction, which may have been applied.")
+	default:
+		c.runner.Printf("Stopped before any key was written.")
 	}
 	if len(result.Revisions) == 0 {
 		return

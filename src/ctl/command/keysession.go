@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"quoin.dev/api/rpctypes"
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/keys"
 	"quoin.dev/ctl/internal/term"
@@ -26,6 +28,8 @@ type keySession struct {
 	shell  term.Shell
 	runner *term.Runner
 	close  func()
+	// ifDenied is the next step for a user who lacks permission. It may be empty.
+	ifDenied string
 }
 
 // openKeys loads the settings and connects. The caller calls close.
@@ -65,8 +69,18 @@ func (s *keySession) failure(err error) error {
 		return nil
 	case s.ctx.Err() != nil:
 		return cli.Exit(cli.Interrupted, errors.New("interrupted; nothing was changed"))
+	case s.ifDenied != "" && errors.Is(err, rpctypes.ErrPermissionDenied):
+		err = fmt.Errorf("%w; %s", err, s.ifDenied)
 	}
 	return cli.Failed(requestError(err))
+}
+
+// narrowerRange is the next step if the user may not read a range that the command line has selected.
+func narrowerRange(r keys.Range) string {
+	if r == keys.Prefix("") {
+		return "without a range, the command reads all keys; add `--prefix PREFIX` with a prefix that the user may read"
+	}
+	return "the user must be allowed to read the whole range; choose a smaller one with `--prefix PREFIX`"
 }
 
 // refuseEmpty fails if one of the flags is set to nothing, as by an unset shell variable. Its default would do more than was meant.

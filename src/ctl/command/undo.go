@@ -90,8 +90,28 @@ func (f *undoFlags) check(cmd *cobra.Command, args []string) error {
 		return cli.BadArgs("`--until` requires `--since`")
 	case f.since == "" && len(args) == 0:
 		return cli.BadArgs("undo needs a revision or `--since`; to find one, run `" + cmd.CommandPath() + " --list`")
+	case f.since == "" && !beginsWithRevision(args[0]) && (len(args) > 1 || f.prefix || f.fromKey):
+		return cli.BadArgs(fmt.Sprintf("%q is not a revision; the revision comes before the key, as in `%s 4711 --prefix config/`",
+			args[0], cmd.CommandPath()))
+	case f.since != "" && !isRevisionOrTime(f.since):
+		return cli.BadArgs(fmt.Sprintf("invalid `--since` %q: use a revision such as 4711 or head~10, a time such as 2027-01-09T14:30:00Z, "+
+			"a local time such as 2027-01-09T14:30, or an age in h, m or s such as 24h", f.since))
 	}
 	return nil
+}
+
+func beginsWithRevision(text string) bool {
+	if end := strings.IndexAny(text, ",-"); end >= 0 {
+		text = text[:end]
+	}
+	_, _, err := parseRevision(text)
+	return err == nil
+}
+
+func isRevisionOrTime(text string) bool {
+	_, _, err := parseRevision(text)
+	_, isTime := parseTime(text)
+	return err == nil || isTime
 }
 
 func (a *app) undo(cmd *cobra.Command, f *undoFlags, args []string) error {
@@ -108,6 +128,7 @@ func (a *app) undo(cmd *cobra.Command, f *undoFlags, args []string) error {
 		return err
 	}
 	defer c.close()
+	c.ifDenied = narrowerRange(r)
 	copies := &copies{app: a, session: c.keySession, flags: f.copyFlags, keys: r}
 	u := keys.Undo{Options: c.planOptions(), Keys: r}
 	if f.snapshot != "" || f.backup != "" {

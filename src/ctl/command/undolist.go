@@ -28,6 +28,7 @@ func (a *app) listChanges(cmd *cobra.Command, f *undoFlags, args []string) error
 		return err
 	}
 	defer s.close()
+	s.ifDenied = narrowerRange(r)
 	structured := a.flags.writeOut == "json" || a.flags.writeOut == "yaml"
 	if err := a.requireSimple(cmd); err != nil && !structured {
 		return err
@@ -56,7 +57,8 @@ func (a *app) listChanges(cmd *cobra.Command, f *undoFlags, args []string) error
 		return outputError(err)
 	}
 	if found.Searched.First > first {
-		s.runner.Printf("Revisions before %d are compacted. If the mistake is older, use `undo --since TIME --backup DESTINATION`.", found.Searched.First)
+		s.runner.Printf("Revisions before %d are compacted. If the mistake is older, use `undo --since TIME --backup DESTINATION`, "+
+			"or `undo --since REVISION --snapshot FILE`.", found.Searched.First)
 	}
 	return nil
 }

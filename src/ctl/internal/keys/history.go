@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -102,6 +103,8 @@ func (f *follower) watch(ctx context.Context) (responded bool, err error) {
 		case resp.CompactRevision != 0:
 			f.next = resp.CompactRevision
 			return true, f.compacted(resp.CompactRevision)
+		case resp.Canceled && strings.Contains(resp.CancelReason, rpctypes.ErrPermissionDenied.Error()):
+			return true, rpctypes.ErrPermissionDenied
 		case resp.Canceled:
 			return true, fmt.Errorf("cannot read the history: %s", resp.CancelReason)
 		case !created: // until etcd has confirmed the watch, it holds back events, but not progress reports

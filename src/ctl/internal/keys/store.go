@@ -136,6 +136,15 @@ func (s *Store) Head(ctx context.Context, r Range) (int64, error) {
 	return resp.GetHeader().GetRevision(), err
 }
 
+// MayRead reports whether the user has permission to read all of r.
+func (s *Store) MayRead(ctx context.Context, r Range) (bool, error) {
+	_, err := s.get(ctx, r.Key, client.WithRange(r.End), client.WithKeysOnly(), client.WithLimit(1))
+	if errors.Is(err, rpctypes.ErrPermissionDenied) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 // has reports whether a revision can be read: it exists, and is not compacted.
 func (s *Store) has(ctx context.Context, r Range, revision int64) (bool, error) {
 	_, err := s.get(ctx, r.Key, client.WithCountOnly(), client.WithRev(revision))
