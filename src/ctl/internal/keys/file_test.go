@@ -96,6 +96,7 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		"an array":              "[\n" + strings.Join([]string{begin, a, b, end}, ",\n") + "\n]\n",
 		"ASCII only":            strings.ReplaceAll(clean, "é😀", `\u00e9\ud83d\ude00`),
 		"no marks and unsorted": b + "\n" + a,
+		"two files of Notepad":  "\ufeff" + b + "\r\n\ufeff" + a + "\r\n",
 		"two exports":           strings.Join([]string{begin, b, end, begin, a, end}, "\n"),
 	} {
 		if got, err := readPairs(file, testRules); err != nil || !slices.Equal(got, want) {
@@ -128,6 +129,8 @@ func TestMalformedFiles(t *testing.T) {
 		{`{"key":"p/a","value":5}`, `"value" must be a string`},
 		{`{"key":"p/a","value_base64":"%"}`, "base64"},
 		{`{"key":"p/a","value":"","lease":"soon"}`, "hexadecimal"},
+		{`{"key":"p/a","Value":""}`, "unknown field Value; write value"},
+		{line + "\n\ufffd" + line, "line 2 is not of the form"},
 		{`{"key":"","value":""}`, "the key is empty"},
 		{`{"key":"p/","value":"eA==","version":1}`, "unknown field"},
 		{`{"key":"p/a","value":"1",` + "\n" + `"key":"p/b","value":"2"}`, "line 2 repeats the field key"},

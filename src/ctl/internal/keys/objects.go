@@ -18,6 +18,9 @@ const (
 	recordFields = 6
 )
 
+// fieldNames are those of a record.
+var fieldNames = [recordFields]string{"quoin_export", "key", "key_base64", "value", "value_base64", "lease"}
+
 // An objectReader splits text into JSON objects. It accepts what editors and jq make of JSON Lines: a byte-order mark, UTF-16,
 // CRLF, blank lines, indented objects, and an array of them.
 type objectReader struct {
@@ -74,6 +77,11 @@ func (r *objectReader) next() (object []byte, line int64, err error) {
 			if slices.ContainsFunc(fields, func(f []byte) bool { return bytes.EqualFold(f, name) }) {
 				return nil, line, fmt.Errorf("line %d repeats the field %s; each key needs an object of its own", r.line, Label(string(name)))
 			}
+			for _, known := range fieldNames { // the decoder would ignore the case
+				if string(name) != known && bytes.EqualFold(name, []byte(known)) {
+					return nil, line, fmt.Errorf("line %d has the unknown field %s; write %s", r.line, Label(string(name)), known)
+				}
+			}
 			fields = append(fields, name)
 		case b == '{':
 			depth++
@@ -90,8 +98,15 @@ func (r *objectReader) next() (object []byte, line int64, err error) {
 	}
 }
 
-// separates reports whether b may stand between two objects.
+// separates reports whether b may stand between two objects. It consumes the rest of a byte-order mark.
 func (r *objectReader) separates(b byte) bool {
+	const byteOrderMark = "\ufeff" // each of several concatenated files may begin with one
+	if b == byteOrderMark[0] {
+		rest, _ := r.in.Peek(len(byteOrderMark) - 1) // after an error, it is too short
+		isMark := string(rest) == byteOrderMark[1:]
+		_, _ = r.in.Discard(len(rest)) // these bytes are buffered
+		return isMark
+	}
 	if b == '[' && !r.inArray || b == ']' && r.inArray {
 		r.inArray = !r.inArray
 		return true
