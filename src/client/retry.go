@@ -88,6 +88,7 @@ func (t *retrier) shouldRetry(err error, readOnly bool) bool {
 		if others := t.c.otherEndpoints(); others == 0 || attempt >= learnerRounds*(others+1) || !t.c.waitBackoff(t.ctx, attempt) {
 			return false
 		}
+	case wasHeldBack(err): // the member has done the waiting
 	case !readOnly || !isTransient(err) || !t.c.waitBackoff(t.ctx, attempt):
 		return false
 	}
@@ -145,6 +146,12 @@ func refusedByLearner(err error) bool {
 func refusedBeforeStart(err error) bool {
 	text := rpctypes.ErrorDesc(err)
 	return status.Code(err) == codes.Unavailable && (strings.HasPrefix(text, rpctypes.RepairingText) || strings.HasPrefix(text, rpctypes.WaitingText))
+}
+
+// wasHeldBack reports whether a quoin member has waited for a leader until its request timeout, without executing the request. With the
+// usual code, Unavailable, that text means that the outcome is unknown.
+func wasHeldBack(err error) bool {
+	return status.Code(err) == codes.DeadlineExceeded && rpctypes.ErrorDesc(err) == rpctypes.ErrorDesc(rpctypes.ErrGRPCTimeout)
 }
 
 // otherEndpoints returns the number of endpoints other than the one that was tried.

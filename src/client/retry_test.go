@@ -86,6 +86,7 @@ func TestAnswersOfAMember(t *testing.T) {
 	}{
 		{answer: rpctypes.ErrGRPCNoLeader, want: rpctypes.ErrNoLeader, rangeSent: 4, puts: 1},
 		{answer: rpctypes.ErrGRPCTimeout, want: rpctypes.ErrTimeout, rangeSent: 4, puts: 1},
+		{answer: status.Error(codes.DeadlineExceeded, "etcdserver: request timed out"), want: rpctypes.ErrTimeout, rangeSent: 4, puts: 4},
 		{answer: rpctypes.ErrGRPCLeaderChanged, want: rpctypes.ErrLeaderChanged, rangeSent: 4, puts: 1},
 		{answer: rpctypes.ErrGRPCCompacted, want: rpctypes.ErrCompacted, rangeSent: 1, puts: 1},
 		{answer: rpctypes.ErrGRPCNoSpace, want: rpctypes.ErrNoSpace, rangeSent: 1, puts: 1},

@@ -54,6 +54,7 @@ func TestDecisions(t *testing.T) {
 			"electing": func() { s.Leaderless, s.Electing = true, true }, "stays": func() { stays = true }, "other": func() {},
 			"etcd":           func() { md.Set(rpctypes.MetadataClientAPIVersionKey, "3.7") },
 			"quoin":          func() { md.Set(rpctypes.MetadataRedirectKey, "true") },
+			"staying-quoin":  func() { md.Set("user-agent", rpctypes.UserAgent) },
 			"require-leader": func() { md.Set(rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader) },
 		}
 		for reason := range redirect.Reasons {

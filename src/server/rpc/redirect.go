@@ -18,6 +18,10 @@ import (
 // write that has reached its handler. internal/request/redirect/README.md has the design.
 var errNotSent = status.Error(codes.Unavailable, rpctypes.RedirectText)
 
+// errHeldBack ends a write that has waited for a leader in vain, before its handler. quoin's client repeats it. Only the code tells it
+// from a handler's timeout, whose outcome is unknown.
+var errHeldBack = status.Error(codes.DeadlineExceeded, rpctypes.ErrorDesc(rpctypes.ErrGRPCTimeout))
+
 const (
 	// streamBackoff delays the redirect of a stream, because some clients open the next one without a backoff of their own.
 	streamBackoff = 25 * time.Millisecond
@@ -125,6 +129,8 @@ func (r *redirector) admit(ctx context.Context, method string, request any) (sta
 		case redirect.Wait:
 			if err := o.await(waiting); err != nil && described.Kind == redirect.Stream && ctx.Err() == nil {
 				return stayed, errNotSent // the client would close its watches after a timeout
+			} else if err != nil && described.Kind == redirect.Write && described.Client == redirect.StayingClient && ctx.Err() == nil {
+				return stayed, errHeldBack
 			} else if err != nil {
 				return stayed, toWire(err) // etcd's client retries after DeadlineExceeded, until its own deadline
 			}

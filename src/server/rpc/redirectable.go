@@ -27,9 +27,9 @@ func clientOf(ctx context.Context) redirect.Client {
 	switch wish := metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRedirectKey); {
 	case slices.Contains(wish, "true"):
 		return redirect.WillingClient
-	case len(wish) > 0, len(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataClientAPIVersionKey)) == 0:
-		return redirect.OtherClient
 	case slices.ContainsFunc(metadata.ValueFromIncomingContext(ctx, "user-agent"), isQuoin):
+		return redirect.StayingClient
+	case len(wish) > 0, len(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataClientAPIVersionKey)) == 0:
 		return redirect.OtherClient
 	}
 	return redirect.EtcdClient

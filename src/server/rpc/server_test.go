@@ -89,6 +89,15 @@ func TestMemberThatCannotServeMovesEtcdClients(t *testing.T) {
 	}
 }
 
+func TestWriteOfQuoinsClientIsHeldBackWithoutALeader(t *testing.T) {
+	simulate(t, func(t *testing.T, w *WithT, s *served) {
+		s.loseQuorum(t)
+		w.Expect(s.kv.Put(t.Context(), putting("k"))).Error().To(MatchError(rpctypes.ErrGRPCTimeout), "another client")
+		own := serveInMemory(t, s.m, Options{}, grpc.WithUserAgent(rpctypes.UserAgent))
+		w.Expect(own.kv.Put(t.Context(), putting("k"))).Error().To(MatchError(errHeldBack))
+	})
+}
+
 func asEtcdClient(ctx context.Context, pairs ...string) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, append(pairs, rpctypes.MetadataClientAPIVersionKey, "3.7")...)
 }

@@ -8,6 +8,7 @@ const (
 	OtherClient   Client = iota // it would fail the call
 	EtcdClient                  // it retries, whether or not it has another endpoint
 	WillingClient               // it has said that it has other members to try
+	StayingClient               // quoin's, with no other member to try
 )
 
 // Kind groups the calls that a client repeats in the same way.
@@ -66,7 +67,7 @@ type Decision struct {
 
 // Decide admits a call. The first finding that concerns it applies.
 func Decide(r Request, s State) Decision {
-	redirectable := !s.NoRedirects && r.Client != OtherClient && r.Need != Nothing
+	redirectable := !s.NoRedirects && (r.Client == EtcdClient || r.Client == WillingClient) && r.Need != Nothing
 	leaves := redirectable && !r.Stays
 	orRedirect := func(reason Reason, otherwise Decision) Decision {
 		if leaves {
@@ -75,13 +76,15 @@ func Decide(r Request, s State) Decision {
 		return otherwise
 	}
 	needsStart := r.Need >= Leader || r.Need == SoundData && r.RequiresLeader
+	// Go clients repeat a write that has waited in vain, but give up after a handler's timeout.
+	repeatsWrite := r.Kind == Write && !r.RequiresLeader && (r.Client == EtcdClient || r.Client == StayingClient)
 
 	switch {
 	case s.Learner && !r.ForLearners:
 		return orRedirect(NotServing, Decision{Action: RefuseLearner})
 	case s.Closed && !r.AboutMember:
 		return orRedirect(NotServing, turnAway(r, redirectable))
-	case s.Starting && needsStart && (leaves || r.Client == EtcdClient): // etcd's client gets here only through a proxy
+	case s.Starting && needsStart && (leaves || repeatsWrite || r.Client == EtcdClient): // etcd's client gets here only through a proxy
 		return orRedirect(NotServing, Decision{Action: Wait})
 	case r.RequiresLeader && s.Electing: // an etcd follower would not have noticed the leader's crash yet
 		return Decision{Action: Wait}
@@ -91,7 +94,7 @@ func Decide(r Request, s State) Decision {
 		return Decision{Action: Redirect, Reason: s.Verdict}
 	case leaves && s.Leaderless && r.Need >= Leader: // once it is proposed, it cannot be redirected
 		return Decision{Action: Wait}
-	case s.Leaderless && r.Client == EtcdClient && r.Kind == Write: // the client gives up after a handler's timeout
+	case s.Leaderless && repeatsWrite:
 		return Decision{Action: Wait}
 	}
 	return Decision{Action: Serve}
