@@ -5,8 +5,6 @@ import (
 	"testing"
 	"time"
 
-	. "github.com/onsi/gomega"
-
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/usagepb"
 	"quoin.dev/ctl/internal/observe/diagnosis"
@@ -78,15 +76,15 @@ func TestFindingsAboutTheNextRestart(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, f := NewWithT(t), restartFacts()
+			f := restartFacts()
 			c.change(f.Members)
 			r := diagnosis.Judge(f)
-			w.Expect(r.Verdict).To(Equal(c.verdict))
+			if r.Verdict != c.verdict {
+				t.Errorf("got verdict %v, want %v", r.Verdict, c.verdict)
+			}
 			expectOnly := func(texts []string, want string) {
-				if want == "" {
-					w.Expect(texts).To(BeEmpty())
-				} else {
-					w.Expect(texts).To(ConsistOf(ContainSubstring(want)))
+				if want == "" && len(texts) > 0 || want != "" && (len(texts) != 1 || !strings.Contains(texts[0], want)) {
+					t.Errorf("got %q, want only %q", texts, want)
 				}
 			}
 			expectOnly(r.Reasons, c.finding)
@@ -97,14 +95,19 @@ func TestFindingsAboutTheNextRestart(t *testing.T) {
 
 func TestIgnoreQuotaHidesNothingElse(t *testing.T) {
 	for members, want := range map[string]diagnosis.Verdict{"l,full f,full f,full": diagnosis.Healthy, "l,full f,full down": diagnosis.AtRisk} {
-		w, f := NewWithT(t), facts(members)
+		f := facts(members)
 		f.Alarms = []*pb.AlarmMember{{MemberID: 1, Alarm: pb.AlarmType_NOSPACE}}
-		w.Expect(diagnosis.Judge(f).Verdict).To(Equal(diagnosis.Unavailable))
+		if got := diagnosis.Judge(f).Verdict; got != diagnosis.Unavailable {
+			t.Errorf("%s, without the option: got %v", members, got)
+		}
 		f.IgnoreQuota = true
-		w.Expect(diagnosis.Judge(f).Verdict).To(Equal(want))
-		w.Expect(diagnosis.Judge(f).Notes).To(ContainElement(ContainSubstring("NOSPACE")))
+		if r := diagnosis.Judge(f); r.Verdict != want || !strings.Contains(strings.Join(r.Notes, "\n"), "NOSPACE") {
+			t.Errorf("%s: got %v with the notes %q, want %v and a note on NOSPACE", members, r.Verdict, r.Notes, want)
+		}
 		f.Alarms[0].Alarm = pb.AlarmType_CORRUPT
-		w.Expect(diagnosis.Judge(f).Verdict).To(Equal(diagnosis.Unavailable))
+		if got := diagnosis.Judge(f).Verdict; got != diagnosis.Unavailable {
+			t.Errorf("%s, with a CORRUPT alarm: got %v", members, got)
+		}
 	}
 }
 
@@ -112,6 +115,8 @@ func TestReclaimIsAdvisedOnlyIfThereIsHistory(t *testing.T) {
 	for historyBytes, want := range map[int64]string{1 << 20: "little history to discard", 40 << 20: "Run `quoinctl reclaim`"} {
 		f := facts("l,full")
 		f.Members[0].Space = &usagepb.SpaceResponse{Total: &usagepb.Space{LiveBytes: 40 << 20, HistoryBytes: historyBytes}}
-		NewWithT(t).Expect(strings.Join(diagnosis.Judge(f).Reasons, "\n")).To(ContainSubstring(want))
+		if got := strings.Join(diagnosis.Judge(f).Reasons, "\n"); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }

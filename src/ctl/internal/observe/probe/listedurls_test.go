@@ -2,18 +2,19 @@ package probe
 
 import (
 	"net"
+	"strings"
 	"testing"
-
-	. "github.com/onsi/gomega"
 
 	"quoin.dev/client"
 	"quoin.dev/ctl/internal/observe/diagnosis"
+	"quoin.dev/pkg/testkit"
 )
 
 func TestClosedPeerPortCountsOnlyIfMostOthersAreOpen(t *testing.T) {
-	w := NewWithT(t)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	w.Expect(err).NotTo(HaveOccurred())
+	if err != nil {
+		t.Fatal(err)
+	}
 	defer listener.Close()
 	open, closed := "http://"+listener.Addr().String(), "http://127.0.0.1:0"
 	troubleOfLast := func(urls ...string) string {
@@ -26,14 +27,20 @@ func TestClosedPeerPortCountsOnlyIfMostOthersAreOpen(t *testing.T) {
 		tryPeerURLs(t.Context(), members, results)
 		return results[2].PeerURLTrouble
 	}
-	w.Eventually(troubleOfLast, "30s").WithArguments(open, open, closed).Should(HavePrefix(closed))
-	w.Expect(troubleOfLast(open, closed, closed)).To(BeEmpty(), "a firewall may admit only members")
-	w.Expect(troubleOfLast(open, open, open)).To(BeEmpty())
+	testkit.WaitFor(t, "a report of the closed port", func() bool { return strings.HasPrefix(troubleOfLast(open, open, closed), closed) })
+	if got := troubleOfLast(open, closed, closed); got != "" {
+		t.Errorf("got %q, although a firewall may admit only members", got)
+	}
+	if got := troubleOfLast(open, open, open); got != "" {
+		t.Errorf("got %q for an open port", got)
+	}
 }
 
 func TestSchemeIsSuggestedOnlyIfTheMemberAdvertisesIt(t *testing.T) {
 	const closed = "the connection was closed immediately (try https://): EOF"
 	for url, want := range map[string]string{"https://m:1": closed, "http://m:1": "the connection was closed immediately: EOF"} {
-		NewWithT(t).Expect(withoutSchemeGuess(closed, &client.Member{ClientURLs: []string{url}})).To(Equal(want))
+		if got := withoutSchemeGuess(closed, &client.Member{ClientURLs: []string{url}}); got != want {
+			t.Errorf("%s: got %q, want %q", url, got, want)
+		}
 	}
 }
