@@ -102,6 +102,9 @@ func (a *app) getenv(name string) string {
 // dumpEnv prints the effective global flags to stderr in the form of environment variables.
 func (a *app) dumpEnv(cmd *cobra.Command) {
 	cmd.InheritedFlags().VisitAll(func(f *pflag.Flag) {
+		if strings.HasPrefix(f.Name, "context") && a.context == nil {
+			return // an empty ETCDCTL_CONTEXT would be refused
+		}
 		plain.Fprintf(a.Stderr, "%s=%s\n", term.Variable(f.Name), redact(term.Variable(f.Name), f.Value.String()))
 	})
 }
