@@ -3,7 +3,7 @@ package vfs
 import "io/fs"
 
 // NoSync wraps fsys and turns every sync into a no-op. Written data is safe only as long as the machine keeps running. It is
-// for members that can afford to lose data, as in tests.
+// for members that can afford to lose data, as in tests. It also reserves no disk space: Preallocate creates a sparse file.
 func NoSync(fsys FS) FS { return noSyncFS{fsys} }
 
 // SkipsSync reports whether fsys is a result of NoSync.
@@ -28,3 +28,11 @@ type noSyncFile struct{ File }
 
 func (noSyncFile) Sync() error     { return nil }
 func (noSyncFile) Datasync() error { return nil }
+
+func (f noSyncFile) Preallocate(size int64) error {
+	info, err := f.Stat()
+	if err != nil || info.Size() >= size {
+		return err
+	}
+	return f.Truncate(size)
+}

@@ -59,7 +59,7 @@ func registerTuning(r *registrar, c *Config) {
 	r.duration(&c.WatchProgressNotifyInterval, "watch-progress-notify-interval", 0,
 		"Interval between watch progress notifications; at least 100ms. 0 means 10m.")
 	r.bool(&c.Storage.UnsafeNoFsync, "unsafe-no-fsync", false,
-		"Disable fsync. Acknowledged writes can be lost if the machine fails. For testing only.")
+		"Disable fsync and WAL preallocation. Acknowledged writes can be lost if the machine fails. For testing only.")
 }
 
 // retiredFlags did something in etcd 2 or in etcd's own tests.
