@@ -39,6 +39,7 @@ var gateMeanings = map[string]string{
 	"ApplyBeforeSync":              "A member applies committed entries [without waiting for its own disk](slow-disks.md). etcd lacks this gate.",
 	"CompactHashCheck":             "After each compaction, the leader compares the members' hashes. Setting it to true explicitly turns off [self-repair](incidents.md#disputed-hashes).",
 	"FastLeaseKeepAlive":           "No effect: lease renewals always take the fast path.",
+	"HideLeaderChanges":            "A member replaces a failed leader early, and holds or retries requests meanwhile. Turn it off only to [test a client against etcd's errors](differences.md#leader-changes). etcd lacks this gate.",
 	"InitialCorruptCheck":          "A restarted member compares its hash with its peers before it serves clients. Setting it to false turns off [self-repair](incidents.md#disputed-hashes); an explicit true does so at startup.",
 	"LeaderHandover":               "A leader that is late, or cannot reach a voter, [hands over](slow-leaders.md) to a better one. etcd lacks this gate.",
 	"LeaseCheckpoint":              "The remaining TTL of leases is recorded, so that a leader change does not reset it. Set it on all members or none.",

@@ -32,11 +32,16 @@ const FeatureApplyBeforeSync = "ApplyBeforeSync"
 // FeatureLeaderHandover is quoin's own gate. It lets a leader that is late, or cannot reach a voter, hand over to a better one.
 const FeatureLeaderHandover = "LeaderHandover"
 
+// FeatureHideLeaderChanges is quoin's own gate. It lets a member replace a failed leader early, and hold or retry the requests that
+// would fail meanwhile. Without it clients get the errors of etcd, which is for testing them.
+const FeatureHideLeaderChanges = "HideLeaderChanges"
+
 // beta lists every gate; the beta ones are on by default, the alpha ones off.
 var beta = map[string]bool{
 	FeatureApplyBeforeSync:              true,
 	FeatureCompactHashCheck:             false,
 	FeatureFastLeaseKeepAlive:           true,
+	FeatureHideLeaderChanges:            true,
 	FeatureInitialCorruptCheck:          false,
 	FeatureLeaderHandover:               true,
 	FeatureLeaseCheckpoint:              false,
@@ -77,6 +82,9 @@ func (f Features) Enabled(name string) bool {
 	}
 	return beta[name] || alphaOnByDefault[name]
 }
+
+// PlainFailover reports whether FeatureHideLeaderChanges is off.
+func (f Features) PlainFailover() bool { return !f.Enabled(FeatureHideLeaderChanges) }
 
 // String lists the gates that were set, in alphabetical order.
 func (f Features) String() string {

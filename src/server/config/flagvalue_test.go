@@ -139,7 +139,7 @@ func TestRightForms(t *testing.T) {
 		"--listen-peer-urls=http://127.0.0.1:":         "expected a port",
 		"--listen-peer-urls=http://127.0.0.1:99999":    "expected a port",
 		"--initial-advertise-peer-urls=http://a:":      "expected a port",
-		"--feature-gates=InitialCorrupt=true":          "expected one of ApplyBeforeSync, CompactHashCheck, FastLeaseKeepAlive, InitialCorruptCheck,",
+		"--feature-gates=InitialCorrupt=true":          "expected one of ApplyBeforeSync, CompactHashCheck, FastLeaseKeepAlive, HideLeaderChanges,",
 		"--distributed-tracing-address=https://a:4317": "--distributed-tracing-address must be host:port",
 		"--initial-cluster=a":                          `expected "NAME=http://HOST:PORT,NAME=http://HOST:PORT"`,
 		"--snapshot-count=10.000":                      "expected an integer",

@@ -21,6 +21,9 @@ var (
 	ErrNotEnoughStarted = errors.New("etcdserver: re-configuration failed due to not enough started members")
 )
 
+// ErrLeaderChanged ends a read that was waiting during an election, if the feature gate HideLeaderChanges is off.
+var ErrLeaderChanged = errors.New("etcdserver: leader changed")
+
 // ErrDiffers means that this member's data differs from that of the other members.
 var ErrDiffers = errors.New("etcdserver: this member's data is inconsistent with its peers; use another endpoint")
 

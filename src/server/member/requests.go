@@ -46,6 +46,9 @@ func (m *Member) ReadIndex(ctx context.Context) error {
 	if err := m.Arbiter.AwaitCompared(ctx); err != nil {
 		return err
 	}
+	if m.Config.Features.PlainFailover() {
+		return m.reads.WaitUnless(ctx, m.LeaderTracker.NextElection())
+	}
 	return m.reads.Wait(ctx)
 }
 

@@ -115,6 +115,7 @@ func newRaftNode(b baseLayer, d dataLayer, transport *peer.Transport, routes *ev
 		TickInterval:  b.Config.Raft.HeartbeatInterval,
 		ElectionTicks: b.Config.Raft.ElectionTicks(),
 		PreVote:       b.Config.Raft.PreVote,
+		PlainFailover: b.Config.Features.PlainFailover(),
 		Storage:       d.dir.Log,
 		Limits:        limits,
 		Applied:       d.dir.Snapshot.GetMetadata().GetIndex(),

@@ -55,6 +55,7 @@ func TestDecisions(t *testing.T) {
 			"etcd":           func() { md.Set(rpctypes.MetadataClientAPIVersionKey, "3.7") },
 			"quoin":          func() { md.Set(rpctypes.MetadataRedirectKey, "true") },
 			"staying-quoin":  func() { md.Set("user-agent", rpctypes.UserAgent) },
+			"plain-failover": func() { s.PlainFailover = true },
 			"require-leader": func() { md.Set(rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader) },
 		}
 		for reason := range redirect.Reasons {

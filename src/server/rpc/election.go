@@ -43,7 +43,7 @@ func (s *electionServer) Campaign(ctx context.Context, r *v3electionpb.CampaignR
 			p    waiter
 			held *mvccpb.KeyValue
 		)
-		err := retryOnLeaderFailure(ctx, func() (err error) {
+		err := retryOnLeaderFailure(ctx, s.kv.m.Config.Features, func() (err error) {
 			p, held, err = l.enter(ctx, lease, r.Value)
 			return err
 		})
@@ -104,7 +104,7 @@ func (s *electionServer) Resign(ctx context.Context, r *v3electionpb.ResignReque
 		return nil, toWire(errMissingLeaderKey)
 	}
 	var left *pb.TxnResponse
-	err := retryOnLeaderFailure(ctx, func() (err error) {
+	err := retryOnLeaderFailure(ctx, s.kv.m.Config.Features, func() (err error) {
 		left, err = waitQueue{kv: s.kv}.leave(ctx, waiterOf(r.Leader))
 		return err
 	})

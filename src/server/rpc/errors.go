@@ -70,6 +70,7 @@ var wireErrors = []struct{ from, to error }{
 	{errs.ErrTimeout, rpctypes.ErrGRPCTimeout},
 	{errs.ErrTimeoutLeaderFail, rpctypes.ErrGRPCTimeoutDueToLeaderFail},
 	{errs.ErrTimeoutConnectionLost, rpctypes.ErrGRPCTimeoutDueToConnectionLost},
+	{errs.ErrLeaderChanged, rpctypes.ErrGRPCLeaderChanged},
 	{errs.ErrStopped, rpctypes.ErrGRPCStopped},
 	// The published API gives this one no code of its own, and clients match the text.
 	{errs.ErrTooManyRequests, status.Error(codes.Unknown, "etcdserver: too many requests")},

@@ -27,7 +27,7 @@ func (s *lockServer) Lock(ctx context.Context, r *v3lockpb.LockRequest) (*v3lock
 	var response *v3lockpb.LockResponse
 	err = l.withLease(ctx, r.Lease, func(lease int64) error {
 		var p waiter
-		err := retryOnLeaderFailure(ctx, func() (err error) {
+		err := retryOnLeaderFailure(ctx, s.kv.m.Config.Features, func() (err error) {
 			p, _, err = l.enter(ctx, lease, nil)
 			return err
 		})

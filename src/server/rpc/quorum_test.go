@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	. "github.com/onsi/gomega"
@@ -11,10 +12,12 @@ import (
 	"google.golang.org/grpc/status"
 
 	pb "quoin.dev/api/etcdserverpb"
+	"quoin.dev/api/rpctypes"
 	"quoin.dev/api/usagepb"
 	"quoin.dev/api/v3electionpb"
 	"quoin.dev/api/v3lockpb"
 
+	"quoin.dev/server/config"
 	"quoin.dev/server/member"
 )
 
@@ -74,6 +77,21 @@ func TestOnlyLocalCallsSucceedWithoutAQuorum(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		w.Expect(c.do(ctx) == nil).To(Equal(c.local), name)
 		cancel()
+	}
+}
+
+// Without the gate HideLeaderChanges, a write of any client that finds no leader gets etcd's error.
+func TestErrorOfAWriteWithoutALeader(t *testing.T) {
+	for hide, want := range map[bool]error{true: rpctypes.ErrGRPCTimeout, false: toWire(context.DeadlineExceeded)} {
+		synctest.Test(t, func(t *testing.T) {
+			m := readyMember(t, func(cfg *config.Config) { cfg.Features = config.Features{config.FeatureHideLeaderChanges: hide} })
+			w, s := NewWithT(t), serveInMemory(t, m, Options{})
+			s.loseQuorum(t)
+			start := time.Now()
+			_, err := s.kv.Put(t.Context(), &pb.PutRequest{Key: key})
+			w.Expect(err).To(MatchError(want), "gate %t", hide)
+			w.Expect(time.Since(start)).To(BeNumerically("~", m.Config.RequestTimeout(), time.Second))
+		})
 	}
 }
 

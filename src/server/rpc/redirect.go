@@ -36,6 +36,8 @@ type redirector struct {
 	noRedirects bool
 	meter       *Meter
 	tracker     redirect.Tracker
+
+	plainFailover bool
 }
 
 // memberState is what a redirector needs to know about its member.
@@ -112,7 +114,7 @@ func (r *redirector) admit(ctx context.Context, method string, request any) (sta
 	waiting, cancel := context.WithTimeout(ctx, r.member.RequestTimeout())
 	defer cancel()
 	for ; ; o = r.observe() {
-		o.NoRedirects, described.Stays = r.noRedirects, stayed != nil
+		o.NoRedirects, o.PlainFailover, described.Stays = r.noRedirects, r.plainFailover, stayed != nil
 		d := redirect.Decide(described, o.State)
 		if d.Backoff {
 			_ = sleep.For(ctx, stayBackoff)

@@ -92,7 +92,10 @@ func NewServer(m *member.Member, o Options) (*grpc.Server, grpc.UnaryClientInter
 	}
 	admit.private.logger = o.Logger
 	audits := &auditor{log: o.Audit, revision: m.Store.Revision}
-	redirects := &redirector{member: liveMember{m}, meter: o.Meter, noRedirects: o.NoRedirects || !m.Redirects.Enabled()}
+	redirects := &redirector{
+		member: liveMember{m}, meter: o.Meter, noRedirects: o.NoRedirects || !m.Redirects.Enabled(),
+		plainFailover: m.Config.Features.PlainFailover(),
+	}
 	leader := &leaderGuard{leaderless: m.LeaderTracker.Leaderless, election: m.Config.Raft.ElectionTimeout, moves: redirects.moves}
 	var leave func() context.Context
 	if !redirects.noRedirects {

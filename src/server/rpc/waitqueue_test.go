@@ -163,9 +163,11 @@ func TestOnlyALeaderFailureIsRetried(t *testing.T) {
 			return err
 		}
 	}
-	w.Expect(retryOnLeaderFailure(t.Context(), outcomes(failure, failure, nil))).To(Succeed())
-	w.Expect(retryOnLeaderFailure(t.Context(), outcomes(failure, rpctypes.ErrGRPCTimeout, nil))).To(MatchError(rpctypes.ErrGRPCTimeout))
+	w.Expect(retryOnLeaderFailure(t.Context(), nil, outcomes(failure, failure, nil))).To(Succeed())
+	w.Expect(retryOnLeaderFailure(t.Context(), nil, outcomes(failure, rpctypes.ErrGRPCTimeout, nil))).To(MatchError(rpctypes.ErrGRPCTimeout))
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
-	w.Expect(retryOnLeaderFailure(canceled, outcomes(failure, nil))).To(MatchError(failure))
+	w.Expect(retryOnLeaderFailure(canceled, nil, outcomes(failure, nil))).To(MatchError(failure))
+	plain := config.Features{config.FeatureHideLeaderChanges: false}
+	w.Expect(retryOnLeaderFailure(t.Context(), plain, outcomes(failure, nil))).To(MatchError(failure))
 }

@@ -55,11 +55,14 @@ func (c *Controller) AtLeader(ctx context.Context, call Call) error {
 	}
 }
 
-// attempt runs a call at one leader, for as long as it leads.
+// attempt runs a call at one leader, for as long as it leads. Without the feature gate HideLeaderChanges, it keeps waiting for a
+// former leader.
 func (c *Controller) attempt(ctx context.Context, at *tenure, call Call) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(at.ctx, cancel)()
+	if at.leader == c.ID || !c.Config.Features.PlainFailover() {
+		defer context.AfterFunc(at.ctx, cancel)()
+	}
 	if at.leader == c.ID {
 		return call.Local(ctx)
 	}

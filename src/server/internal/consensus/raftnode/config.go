@@ -32,6 +32,9 @@ type Config struct {
 	TickInterval  time.Duration
 	ElectionTicks int
 	PreVote       bool
+	// PlainFailover is optional. It leaves a failed leader to raft's election timer, and lets proposals get lost as raft alone would:
+	// those that are forwarded to a silent leader, or to one that transfers leadership.
+	PlainFailover bool
 	// Storage holds the log in memory. It must contain what the WAL and the last snapshot held at the start.
 	Storage *raft.MemoryStorage
 	// Log, if not nil, is what raft reads instead of Storage. It must have the same entries, and may have older ones.

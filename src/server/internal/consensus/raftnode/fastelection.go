@@ -25,7 +25,9 @@ func (e *fastElection) isFor(term uint64) bool { return e.oldLeader != raft.None
 
 // ReportGone reports that member id refuses connections, so its process has exited.
 func (n *Node) ReportGone(id uint64) {
-	n.inbox.addCall(func(c *core) { c.electWithout(id) })
+	if !n.cfg.PlainFailover {
+		n.inbox.addCall(func(c *core) { c.electWithout(id) })
+	}
 }
 
 // electWithout begins a fast election if this node follows the given leader.

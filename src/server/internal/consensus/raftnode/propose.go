@@ -148,6 +148,9 @@ func (c *core) hold(pending []Proposal) {
 // holdForwarded holds another member's proposals that raft cannot accept now, as during a leadership transfer. The next leader
 // will be known shortly. Dropping the proposals would leave their clients waiting for a timeout.
 func (c *core) holdForwarded(m *raftpb.Message) {
+	if c.cfg.PlainFailover && c.raw.BasicStatus().LeadTransferee != raft.None {
+		return
+	}
 	until := deadlineOwner(time.Now().Add(forwardedElections * c.electionTimeout()))
 	for _, e := range m.GetEntries() {
 		p := Proposal{Data: e.GetData(), Type: e.GetType(), Owner: until}

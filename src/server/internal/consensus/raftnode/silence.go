@@ -20,7 +20,7 @@ const suspectTicks = 3
 // countSilence runs before each tick of raft.
 func (c *core) countSilence() {
 	leader := c.leader.Load()
-	if leader == raft.None || leader == c.cfg.ID {
+	if leader == raft.None || leader == c.cfg.ID || c.cfg.PlainFailover {
 		return
 	}
 	if c.silentTicks++; c.silentTicks == c.cfg.ElectionTicks {

@@ -89,7 +89,10 @@ func New(d Deps) *Barrier {
 }
 
 // Wait returns when a read of the local state is linearizable. Errors: errs.ErrTimeout, errs.ErrStopped and that of ctx.
-func (b *Barrier) Wait(ctx context.Context) error {
+func (b *Barrier) Wait(ctx context.Context) error { return b.WaitUnless(ctx, nil) }
+
+// WaitUnless is like Wait, but returns errs.ErrLeaderChanged if elected is closed first.
+func (b *Barrier) WaitUnless(ctx context.Context, elected <-chan struct{}) error {
 	if index, ok := b.Node.CommitAlone(); ok && b.Applied.Load() >= index {
 		select {
 		case <-b.stopped:
@@ -109,6 +112,8 @@ func (b *Barrier) Wait(ctx context.Context) error {
 	select {
 	case <-reads.done:
 		return reads.err
+	case <-elected:
+		return errs.ErrLeaderChanged
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-b.stopped:

@@ -18,6 +18,8 @@ import (
 //   - It was forwarded to a previous leader. It may still reach the new one, so a retry could apply it twice. After a grace
 //     period the client is told that the outcome is unknown.
 //   - The transport reports that no byte of it was sent. It is proposed again without waiting for a new leader.
+//
+// Without the feature gate HideLeaderChanges, the request times out in all three cases.
 
 // appliedTerm is the highest term of which an entry was applied.
 type appliedTerm struct {
@@ -26,7 +28,11 @@ type appliedTerm struct {
 }
 
 // TermApplied is called by the applier after each batch, with the term of the last entry.
-func (p *Proposer) TermApplied(term uint64) { p.waits.reached(term) }
+func (p *Proposer) TermApplied(term uint64) {
+	if !p.plainFailover {
+		p.waits.reached(term)
+	}
+}
 
 func (l *waitlist) reached(term uint64) {
 	if current := l.current.Load(); current == nil || current.term < term {
@@ -71,6 +77,9 @@ func (p *Proposer) proposeAgain(lost []*Waiter) {
 
 // RetryUnsent retries this member's proposals in a message that was never sent.
 func (p *Proposer) RetryUnsent(message *raftpb.Message) {
+	if p.plainFailover {
+		return
+	}
 	var again []raftnode.Proposal
 	for _, e := range message.GetEntries() {
 		if w := p.waits.find(proposalID(e)); w != nil {
@@ -91,7 +100,7 @@ func (p *Proposer) SnapshotInstalled(term uint64) {
 		rareSkipped.Reach()
 		p.Stopper.Go(func() { p.failSkipped(sent) })
 	}
-	p.waits.reached(term)
+	p.TermApplied(term)
 }
 
 // skipped returns the ids of the requests that raft has taken, and excludes them from retries: the snapshot may contain them.

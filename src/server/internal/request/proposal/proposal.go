@@ -83,13 +83,15 @@ type Proposer struct {
 	Deps
 	waits    *waitlist
 	claiming chan struct{} // capacity 1: full for claimInterval after a claim was framed
+
+	plainFailover bool // see outcome.go
 }
 
 // New returns a Proposer. The caller must start Run.
 func New(d Deps) *Proposer {
 	waits := newWaitlist(d.Config.Raft.ElectionTimeout / 2)
 	waits.inFlight.maxBytes = d.InFlightBytes
-	return &Proposer{Deps: d, waits: waits, claiming: make(chan struct{}, 1)}
+	return &Proposer{Deps: d, waits: waits, claiming: make(chan struct{}, 1), plainFailover: d.Config.Features.PlainFailover()}
 }
 
 // Propose sends an internal request through the log and returns the result of applying it here. It takes ownership of r.

@@ -42,6 +42,8 @@ type State struct {
 	Electing    bool // it lost its leader less than an election timeout ago
 	Leaderless  bool // it has no leader, for whatever time
 	Verdict     Reason
+	// PlainFailover means that the feature gate HideLeaderChanges is off.
+	PlainFailover bool
 }
 
 // Action is what happens to a call.
@@ -86,7 +88,7 @@ func Decide(r Request, s State) Decision {
 		return orRedirect(NotServing, turnAway(r, redirectable))
 	case s.Starting && needsStart && (leaves || repeatsWrite || r.Client == EtcdClient): // etcd's client gets here only through a proxy
 		return orRedirect(NotServing, Decision{Action: Wait})
-	case r.RequiresLeader && s.Electing: // an etcd follower would not have noticed the leader's crash yet
+	case r.RequiresLeader && s.Electing && !s.PlainFailover: // an etcd follower would not have noticed the leader's crash yet
 		return Decision{Action: Wait}
 	case r.RequiresLeader && s.Leaderless:
 		return orRedirect(NoLeader, Decision{Action: RefuseNoLeader})
@@ -95,6 +97,8 @@ func Decide(r Request, s State) Decision {
 	case leaves && s.Leaderless && r.Need >= Leader: // once it is proposed, it cannot be redirected
 		return Decision{Action: Wait}
 	case s.Leaderless && repeatsWrite:
+		return Decision{Action: Wait}
+	case s.Leaderless && s.PlainFailover && r.Kind == Write: // for etcd's error, which has the code DeadlineExceeded
 		return Decision{Action: Wait}
 	}
 	return Decision{Action: Serve}
