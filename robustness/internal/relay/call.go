@@ -82,7 +82,8 @@ func (k *call) opaque() { k.conn.locked(func() { k.conn.emit(Event{Kind: Opaque,
 
 // sent handles a message of the client.
 func (k *call) sent(request proto.Message) {
-	c := k.conn
+	c, x := k.conn, Exchange{Request: request}
+	var dropped func(Exchange)
 	c.locked(func() {
 		k.request = request
 		c.emit(Event{Kind: Request, Call: k.id, Message: request})
@@ -99,18 +100,22 @@ func (k *call) sent(request proto.Message) {
 		case *pb.LeaseRevokeRequest:
 			c.leases.add(r.ID)
 		}
+		if stall := c.net.rules.Stall; stall != nil && stall(x) {
+			c.stalled = true
+		}
+		dropped = c.drops(x)
 	})
+	c.drop(dropped, x)
 }
 
-// received handles a message of the server. It drops one that proves a committed write, if the rules say so.
+// received handles a message of the server.
 func (k *call) received(response proto.Message) {
-	c := k.conn
+	c, x := k.conn, Exchange{Response: response}
 	var revision int64
 	if r, ok := response.(interface{ GetHeader() *pb.ResponseHeader }); ok {
 		revision = r.GetHeader().GetRevision()
 	}
-	var dropped func(string)
-	var write string
+	var dropped func(Exchange)
 	c.locked(func() {
 		if c.lost {
 			return
@@ -118,19 +123,32 @@ func (k *call) received(response proto.Message) {
 		if r, ok := response.(*pb.WatchResponse); ok {
 			c.port.countFailure(r.CancelReason)
 		}
-		write = change(k.request, response)
-		if write != "" && revision != 0 {
+		x.Request = k.request
+		if write := change(k.request, response); write != "" && revision != 0 {
 			c.port.writes++
-			dropped, c.net.rules.DropResponse = c.net.rules.DropResponse, nil
+			x.Write = fmt.Sprintf("%s at revision %d", write, revision)
 		}
 		kind := Response
-		if dropped != nil {
+		if dropped = c.drops(x); dropped != nil {
 			kind = Dropped
 		}
 		c.emit(Event{Kind: kind, Call: k.id, Message: response})
 	})
+	c.drop(dropped, x)
+}
+
+// drops returns Rules.Dropped if the rules select a message, and otherwise nil. The caller holds the network's lock.
+func (c *conn) drops(x Exchange) func(Exchange) {
+	if rules := c.net.rules; rules.Drop != nil && c.net.conns[c] && rules.Drop(x) {
+		return rules.Dropped
+	}
+	return nil
+}
+
+// drop resets the connection, unless dropped is nil.
+func (c *conn) drop(dropped func(Exchange), x Exchange) {
 	if dropped != nil {
-		dropped(fmt.Sprintf("%s at revision %d", write, revision)) // before the client can react
+		dropped(x) // before the client can react
 		c.locked(c.reset)
 	}
 }

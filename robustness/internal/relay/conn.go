@@ -24,6 +24,7 @@ type conn struct {
 	leases  leaseSet         // that the client has renewed or revoked here
 	sender  string           // the ID of the peer that dialed, in hexadecimal
 	lost    bool             // silent forever
+	stalled bool             // by Rules.Stall
 	pinged  bool             // the client has sent an HTTP/2 ping since it is lost
 	counted bool             // in Network.affected
 }

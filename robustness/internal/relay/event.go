@@ -14,7 +14,7 @@ const (
 	Began                     // a call began
 	Request                   // the client sent Message
 	Response                  // the client is about to receive Message
-	Dropped                   // the client will not receive Message, which reports a committed write
+	Dropped                   // the client will not receive the response Message
 	Ended                     // a call ended
 	Opaque                    // the relay could not decode a message
 )
@@ -29,6 +29,8 @@ const (
 type Event struct {
 	Kind   EventKind
 	Member string
+	// Client is the number of the port, which tells apart the clients that have their own.
+	Client int
 	// Conn numbers the connections of a network from 1, and Call identifies a call within its connection.
 	Conn int
 	Call uint32
@@ -46,7 +48,7 @@ type Event struct {
 // emit reports an event of the connection. The caller holds the network's lock.
 func (c *conn) emit(e Event) {
 	if !c.port.peer {
-		e.Member, e.Conn = c.port.member, c.id
+		e.Member, e.Client, e.Conn = c.port.member, c.port.client, c.id
 		c.net.observe(e)
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"maps"
 	"slices"
 	"sync"
+
+	"google.golang.org/protobuf/proto"
 )
 
 // Rules are the faults of a network. The zero value has none. Data that a rule delays is delivered when the rule is lifted, as TCP does.
@@ -22,9 +24,20 @@ type Rules struct {
 	HoldWatches bool
 	// Lease delays everything on the connections that have renewed this lease, or that try to renew or revoke it.
 	Lease int64
-	// DropResponse resets the connection that carries the response to the next committed write. It is called once, with a description of
-	// that write.
-	DropResponse func(write string)
+	// Stall selects requests. Everything on a connection that sends one is delayed.
+	Stall func(Exchange) bool
+	// Drop selects requests and responses, and must not block. The connection that carries one is reset instead of delivering it.
+	// Dropped is called just before that.
+	Drop    func(Exchange) bool
+	Dropped func(Exchange)
+}
+
+// Exchange is a request that is about to be delivered, or its response.
+type Exchange struct {
+	// Response is nil until the server has responded.
+	Request, Response proto.Message
+	// Write describes the change that the response reports, if there is one.
+	Write string
 }
 
 // Traffic describes the clients of one or all members.
@@ -83,6 +96,7 @@ func (n *Network) Set(r Rules) {
 	n.rules, n.affected = r, 0
 	for c := range n.conns {
 		c.counted = c.lost // by the rules that silenced it
+		c.stalled = false
 		switch {
 		case c.port.peer || c.lost:
 		case r.HoldWatches && c.watches() > 0:
@@ -158,7 +172,7 @@ func (n *Network) Close() {
 func (c *conn) blocked() bool {
 	r := &c.net.rules
 	if !c.port.peer {
-		return r.Silent == c.port.member || r.Lease != 0 && c.leases[r.Lease]
+		return c.stalled || r.Silent == c.port.member || r.Lease != 0 && c.leases[r.Lease]
 	}
 	for name, id := range r.Isolated {
 		if name == c.port.member || fmt.Sprintf("%x", id) == c.sender {

@@ -18,15 +18,16 @@ type Port struct {
 	net                     *Network
 	member, address, target string
 	peer                    bool
+	client                  int
 
 	// The network's lock guards these.
 	listener                                         net.Listener
 	requests, writes, noSpace, invalidTokens, latest int
 }
 
-// ClientPort adds a closed relay from address to a member's client port.
-func (n *Network) ClientPort(member, address, target string) *Port {
-	return n.add(&Port{net: n, member: member, address: address, target: target})
+// ClientPort adds a closed relay from address to a member's client port. Its events carry the number client.
+func (n *Network) ClientPort(client int, member, address, target string) *Port {
+	return n.add(&Port{net: n, client: client, member: member, address: address, target: target})
 }
 
 // PeerPort adds a closed relay from address to a member's peer port.

@@ -16,6 +16,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/pkg/testkit"
 )
 
 func must[T any](v T, err error) T {
@@ -33,7 +35,7 @@ func relayTo(t *testing.T, server net.Listener) (*Network, string) {
 func observedRelayTo(t *testing.T, server net.Listener, observe func(Event)) (*Network, string) {
 	n := New(observe)
 	t.Cleanup(func() { n.Close(); server.Close() })
-	p := n.ClientPort("m0", "127.0.0.1:0", server.Addr().String())
+	p := n.ClientPort(0, "m0", "127.0.0.1:0", server.Addr().String())
 	must(0, p.Open())
 	return n, p.listener.Addr().String()
 }
@@ -78,7 +80,7 @@ func TestOnlyACommittedWriteLosesItsResponse(t *testing.T) {
 		{"txn", `{"success":` + put + `}`, `,"succeeded":true,` + putDone, true},
 		{"txn", `{"failure":[{"request_txn":{"failure":` + put + `}}]}`, `,"responses":[{"response_txn":{` + putDone + `}}]`, true},
 	} {
-		n.Set(Rules{DropResponse: func(string) {}})
+		n.Set(Rules{Drop: func(x Exchange) bool { return x.Write != "" }, Dropped: func(Exchange) { n.Set(Rules{}) }})
 		for _, lost := range []bool{test.lost, false} {
 			r := must(http.NewRequest(http.MethodPost, "http://"+address+"/v3/kv/"+test.method, strings.NewReader(test.request)))
 			r.Header.Set("Response", test.response)
@@ -144,5 +146,37 @@ func TestWritesOvertakeAHeldWatch(t *testing.T) {
 	n.Set(Rules{HoldWatches: true})
 	if _, err := stream.Recv(); err == nil || n.Affected() != 1 {
 		t.Errorf("the watch got error %v, and %d connections are affected", err, n.Affected())
+	}
+}
+
+func TestASelectedRequestIsDroppedOrStalled(t *testing.T) {
+	listener, server, s := must(net.Listen("tcp", "127.0.0.1:0")), grpc.NewServer(), new(store)
+	pb.RegisterKVServer(server, s)
+	go server.Serve(listener)
+	defer server.Stop()
+	n, address := relayTo(t, listener)
+	put := func(key string) error {
+		conn := must(grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials())))
+		defer conn.Close()
+		_, err := pb.NewKVClient(conn).Put(t.Context(), &pb.PutRequest{Key: []byte(key)})
+		return err
+	}
+	selects := func(x Exchange) bool { return string(x.Request.(*pb.PutRequest).Key) == "selected" }
+
+	n.Set(Rules{Drop: selects, Dropped: func(Exchange) {}})
+	if selected, other := put("selected"), put("other"); selected == nil || other != nil || s.puts.Load() != 1 {
+		t.Errorf("the selected put returned %v, the other one %v, and %d arrived", selected, other, s.puts.Load())
+	}
+
+	n.Set(Rules{Stall: selects})
+	stalled := make(chan error)
+	go func() { stalled <- put("selected") }()
+	testkit.WaitFor(t, "the stall", func() bool { return n.Affected() == 1 })
+	if err := put("other"); err != nil || s.puts.Load() != 2 {
+		t.Errorf("beside a stalled put, another returned %v, and %d have arrived", err, s.puts.Load())
+	}
+	n.Set(Rules{})
+	if err := <-stalled; err != nil {
+		t.Errorf("the stalled put returned %v after the rule was lifted", err)
 	}
 }
