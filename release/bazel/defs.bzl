@@ -43,7 +43,7 @@ _fault_test = rule(
     test = True,
 )
 
-def quoin_fault_test(*, name, binary, args = [], binary_args = [], data = [], env = {}, timeout = "long", **kwargs):
+def quoin_fault_test(*, name, binary, args = [], binary_args = [], data = [], env = {}, timeout = "eternal", **kwargs):
     """Runs a binary under `quoin-lab exec`. The test passes only if the lab's verdict is "passed".
 
     The lab's reports become the test's undeclared outputs, and its JUnit file becomes test.xml.
@@ -55,7 +55,7 @@ def quoin_fault_test(*, name, binary, args = [], binary_args = [], data = [], en
         binary_args: the arguments of the binary.
         data: files that the run needs. `$(rootpath LABEL)` names one in args, binary_args and env.
         env: environment variables for the binary.
-        timeout: Bazel's timeout class. The default, 15 minutes, must cover --for, the last fault and --recovery.
+        timeout: Bazel's timeout class. The default, an hour, must cover all trials, of which a failing one lasts for --recovery.
         **kwargs: the attributes that all tests have.
     """
     _fault_test(name = name, binary = binary, args = args, binary_args = binary_args, data = data, env = env, timeout = timeout, **kwargs)

@@ -20,6 +20,18 @@ type Command struct {
 	Timeline []Line `json:"timeline"`
 	// Findings are what the command's traffic shows, with those that fail the run first.
 	Findings []ClientFinding `json:"findings"`
+	// Trials is set for the whole run of a service. The command's output is then in their reports.
+	Trials []Trial `json:"trials,omitempty"`
+}
+
+// Trial is a [history.Trial]. Its report is in the directory Name.
+type Trial struct {
+	Name     string  `json:"name"`
+	Fault    string  `json:"fault"`
+	Target   string  `json:"target,omitempty"`
+	Verdict  string  `json:"verdict"`
+	Sentence string  `json:"message"`
+	TookMS   float64 `json:"duration_ms"`
 }
 
 // ClientFinding is a [history.ClientFinding].
@@ -32,6 +44,9 @@ type ClientFinding struct {
 	Evidence string  `json:"evidence"`
 	Doubt    string  `json:"doubt,omitempty"`
 	Remedy   string  `json:"remedy"`
+	Instance int     `json:"instance,omitempty"`
+	// Trials names those that show the mistake. The other fields describe the first.
+	Trials []string `json:"trials,omitempty"`
 }
 
 // String returns the finding as a paragraph.
@@ -40,8 +55,14 @@ func (f ClientFinding) String() string {
 	if f.Fails {
 		level = "FAILED: "
 	}
+	if f.Instance > 0 {
+		source += fmt.Sprint(" of instance ", f.Instance)
+	}
 	if f.Fault != "" {
 		source += ", after " + f.Fault
+	}
+	if len(f.Trials) > 1 {
+		source += "; also in " + strings.Join(f.Trials[1:], ", ")
 	}
 	lines := []string{level + f.Evidence, f.Doubt, f.Remedy, "(" + source + ")"}
 	return strings.Join(slices.DeleteFunc(lines, func(line string) bool { return line == "" }), "\n")
@@ -65,13 +86,30 @@ func newCommand(c *history.Command) *Command {
 	for _, f := range c.Findings {
 		command.Findings = append(command.Findings, ClientFinding{
 			Name: clean(f.Name), Fails: f.Fails, Key: clean(f.Key), AtMS: ms(f.At), Fault: clean(f.Fault),
-			Evidence: words.Text(oneLine(f.Evidence), textRunes), Doubt: clean(f.Doubt), Remedy: clean(f.Remedy),
+			Evidence: words.Text(oneLine(f.Evidence), textRunes), Doubt: clean(f.Doubt), Remedy: words.Text(oneLine(f.Remedy), textRunes),
+			Instance: f.Instance, Trials: f.Trials,
+		})
+	}
+	for _, t := range c.Trials {
+		command.Trials = append(command.Trials, Trial{
+			Name: local(t.Name), Fault: clean(t.Fault), Target: clean(t.Target), Verdict: clean(t.Verdict), Sentence: clean(t.Sentence), TookMS: ms(t.Took),
 		})
 	}
 	for _, l := range c.Timeline {
 		command.Timeline = append(command.Timeline, Line{ms(l.At), clean(l.Source), words.Text(terminalEscape.ReplaceAllString(l.Text, ""), lineRunes)})
 	}
 	return command
+}
+
+// findingsOf returns the findings of a fault's trials as plain text.
+func (c *Command) findingsOf(fault string) string {
+	var b strings.Builder
+	for _, f := range c.Findings {
+		if slices.ContainsFunc(c.Trials, func(t Trial) bool { return t.Fault == fault && slices.Contains(f.Trials, t.Name) }) {
+			fmt.Fprintln(&b, f)
+		}
+	}
+	return b.String()
 }
 
 // text returns the timeline and the findings as plain text.
@@ -94,7 +132,7 @@ func shellLine(args []string) string {
 	return strings.Join(line, " ")
 }
 
-// clientLanes returns the rows of the watches and leases.
+// clientLanes returns the rows of the requests, watches and leases.
 func clientLanes(at scale, all []history.Lane) (lanes []lane) {
 	for _, l := range all {
 		row := lane{Name: clean(l.Name)}

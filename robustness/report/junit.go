@@ -3,7 +3,6 @@ package report
 import (
 	"encoding/xml"
 	"fmt"
-	"slices"
 	"strings"
 
 	"quoin.dev/quoin/robustness/history"
@@ -85,22 +84,21 @@ func newSuite(s Summary) testSuite {
 	for _, c := range s.Checks {
 		suite.Cases = append(suite.Cases, newCase(s, c))
 	}
-	suite.Cases = append(suite.Cases, commandCases(s)...)
 	// Without a case of its own, an inconclusive or skipped run would look as if it had passed.
 	whole := testCase{Name: "run", ClassName: className(s), Time: "0.000"}
-	switch s.Verdict {
-	case Inconclusive:
+	switch {
+	case s.Command != nil && len(suite.Cases) > 0: // Its first case is the whole run, and no name depends on the outcome or the seed.
+		suite.Name = s.Scenario
+		suite.Cases[0].Out = s.Command.text() + "repeat: " + s.Replay
+		if s.Verdict == Inconclusive {
+			suite.Cases[0].Skipped, suite.Cases[0].Error = nil, &problem{Message: s.Sentence, Type: Inconclusive}
+		}
+	case s.Verdict == Inconclusive:
 		whole.Error = &problem{Message: s.Sentence, Type: Inconclusive}
 		suite.Cases = append(suite.Cases, whole)
-	case Skipped:
+	case s.Verdict == Skipped:
 		whole.Skipped = &problem{Message: s.Sentence}
 		suite.Cases = append(suite.Cases, whole)
-	}
-	if s.Command != nil && len(suite.Cases) > 0 {
-		suite.Cases[0].Out = s.Command.text() + "repeat: " + s.Replay
-		if findings := s.Command.Findings; len(findings) > 0 && findings[0].Fails {
-			suite.Cases[0].Failure, suite.Cases[0].Skipped = nil, findings[0].reference()
-		}
 	}
 	for _, c := range suite.Cases {
 		suite.Tests++
@@ -118,6 +116,9 @@ func newSuite(s Summary) testSuite {
 
 func newCase(s Summary, c Check) testCase {
 	one := testCase{Name: c.Name, ClassName: className(s), Time: fmt.Sprintf("%.3f", c.TookMS/1000), Out: oneLine(c.What + " " + c.Judged)}
+	if s.Command != nil {
+		one.Out = strings.TrimSpace(one.Out + "\n" + s.Command.findingsOf(c.Name))
+	}
 	switch c.Verdict {
 	case Skipped:
 		one.Skipped = &problem{Message: c.Skipped}
@@ -137,42 +138,6 @@ func newCase(s Summary, c Check) testCase {
 		}
 	}
 	return one
-}
-
-// commandCases returns a case for each kind of fault that a command met, and one for each finding. A warning passes. One cause is one
-// failure, so a fault only refers to the finding that it has caused.
-func commandCases(s Summary) (cases []testCase) {
-	if s.Command == nil {
-		return nil
-	}
-	for _, f := range s.Faults {
-		untested := slices.ContainsFunc(s.Checks, func(c Check) bool { return c.Name == f.Kind })
-		if untested || slices.ContainsFunc(cases, func(c testCase) bool { return c.Name == f.Kind }) {
-			continue
-		}
-		one := testCase{Name: f.Kind, ClassName: className(s), Time: "0.000", Out: "The application must " + f.Demand + "."}
-		caused := func(c ClientFinding) bool { return c.Fails && strings.HasPrefix(c.Fault, f.Kind+" ") }
-		if i := slices.IndexFunc(s.Command.Findings, caused); i >= 0 {
-			one.Skipped = s.Command.Findings[i].reference()
-		} else if s.Verdict == Inconclusive {
-			one.Skipped = &problem{Message: "the run is inconclusive"}
-		}
-		cases = append(cases, one)
-	}
-	for _, f := range s.Command.Findings {
-		one := testCase{Name: f.caseName(), ClassName: className(s), Time: "0.000", Out: f.String()}
-		if f.Fails {
-			one.Failure = &problem{Message: words.Text(f.Evidence, 300), Type: f.Name, Text: f.String() + "\n" + s.Replay}
-		}
-		cases = append(cases, one)
-	}
-	return cases
-}
-
-func (f ClientFinding) caseName() string { return strings.TrimSpace(f.Name + " " + f.Key) }
-
-func (f ClientFinding) reference() *problem {
-	return &problem{Message: "see the failure of " + f.caseName()}
 }
 
 // className groups the cases of a scenario. It replaces dots, which would create further groups.

@@ -113,24 +113,39 @@ func TestARunWithoutChecksIsAnError(t *testing.T) {
 	}
 }
 
-func TestJUnitHasACaseForEachFaultAndFinding(t *testing.T) {
-	r := &history.Record{
-		Scenario: "exec", Faults: []history.Fault{{Kind: "outage"}, {Kind: "nospace"}, {Kind: "outage"}, {Kind: "restore"}},
-		Verdicts: []history.Verdict{{Check: "command", Findings: []history.Finding{{Text: "dead"}}}, {Check: "restore", Skipped: "not reached"}},
-		Command: &history.Command{Findings: []history.ClientFinding{
-			{Name: "dead-watch", Key: `"a"`, Fault: "outage at 9.0 s", Fails: true}, {Name: "growth", Fault: "nospace at 5.0 s"},
-		}},
-	}
-	dir := t.TempDir()
-	if err := report.WriteIndex(dir, []report.Summary{report.Summarize(dir, r)}); err != nil {
-		t.Fatal(err)
-	}
-	var got []string
-	for _, c := range readSuites(t, dir).Suites[0].Cases {
-		got = append(got, c.Name+map[bool]string{true: " fails"}[c.Failure != nil]+map[bool]string{true: " skipped"}[c.Skipped != nil])
-	}
-	const want = `command skipped, restore skipped, outage skipped, nospace, dead-watch "a" fails, growth`
-	if strings.Join(got, ", ") != want {
-		t.Errorf("got %q, want %s", got, want)
+func TestJUnitNamesOfACommandDoNotDependOnItsOutcome(t *testing.T) {
+	dead := []history.Finding{{Text: "dead"}}
+	for want, r := range map[string]*history.Record{
+		"exec: command, outage": {Seed: 1, Verdicts: []history.Verdict{{Check: "command"}, {Check: "outage"}}, Command: new(history.Command)},
+		"exec: command fails, outage fails": {
+			Seed: 2, Verdicts: []history.Verdict{{Check: "command", Findings: dead}, {Check: "outage", Findings: dead}},
+			Command: &history.Command{Findings: []history.ClientFinding{{Name: "dead-watch", Key: `"host-17"`, Fails: true}, {Name: "growth"}}},
+		},
+		"exec: command errs, outage skipped": {
+			Seed: 3, Inconclusive: "stopped", Command: new(history.Command),
+			Verdicts: []history.Verdict{{Check: "command", Skipped: "stopped"}, {Check: "outage", Skipped: "not reached"}},
+		},
+	} {
+		r.Scenario = "exec"
+		dir := t.TempDir()
+		if err := report.WriteIndex(dir, []report.Summary{report.Summarize(dir, r)}); err != nil {
+			t.Fatal(err)
+		}
+		suite := readSuites(t, dir).Suites[0]
+		var cases []string
+		for _, c := range suite.Cases {
+			switch {
+			case c.Failure != nil:
+				c.Name += " fails"
+			case c.Error != nil:
+				c.Name += " errs"
+			case c.Skipped != nil:
+				c.Name += " skipped"
+			}
+			cases = append(cases, c.Name)
+		}
+		if got := suite.Name + ": " + strings.Join(cases, ", "); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }

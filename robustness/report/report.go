@@ -26,20 +26,41 @@ const (
 // Write writes report.html, report.json and junit.xml to a run directory. It expects the server logs and visualizations that the record
 // names to be in that directory.
 func Write(dir string, r *history.Record) error {
+	files, err := render(dir, r)
+	if err != nil {
+		return err
+	}
+	return writeAll(dir, files)
+}
+
+// WriteTrial is Write for a part of a run. It omits junit.xml, because CI systems collect all such files, and the run's has the results.
+func WriteTrial(dir string, r *history.Record) error {
+	files, err := render(dir, r)
+	if err != nil {
+		return err
+	}
+	delete(files, JUnitName)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	return writeAll(dir, files)
+}
+
+func render(dir string, r *history.Record) (map[string][]byte, error) {
 	s := Summarize(dir, r)
 	data, err := json.MarshalIndent(s, "", "  ")
 	if err != nil {
-		return fmt.Errorf("report: %s: %w", SummaryName, err)
+		return nil, fmt.Errorf("report: %s: %w", SummaryName, err)
 	}
 	page, err := newPage(dir, r, &s)
 	if err != nil {
-		return fmt.Errorf("report: %s: %w", PageName, err)
+		return nil, fmt.Errorf("report: %s: %w", PageName, err)
 	}
 	units, err := junit(s)
 	if err != nil {
-		return fmt.Errorf("report: %s: %w", JUnitName, err)
+		return nil, fmt.Errorf("report: %s: %w", JUnitName, err)
 	}
-	return writeAll(dir, map[string][]byte{SummaryName: append(data, '\n'), PageName: page, JUnitName: units})
+	return map[string][]byte{SummaryName: append(data, '\n'), PageName: page, JUnitName: units}, nil
 }
 
 // Read loads the summary from a run directory.

@@ -1,5 +1,5 @@
-// Command samples has small etcd clients for `quoin-lab exec`. Each has one classic bug, which -fixed corrects, and checks itself in the
-// same way with and without it. counter.py is one more, in Python.
+// Command samples has small etcd clients for `quoin-lab exec`. Each has one classic bug, which -fixed corrects. All but the scheduler
+// check themselves, in the same way with and without it. counter.py is one more, in Python.
 //
 //	quoin-lab exec --faults compacted-watch -- samples cache
 //	quoin-lab exec -- samples -fixed -for 2m cache
@@ -35,9 +35,12 @@ var (
 func main() {
 	log.SetFlags(0)
 	flag.Parse()
-	sample := map[string]func(){"cache": cache, "config": config, "journal": journal, "leader": leader, "poller": poller}[flag.Arg(0)]
+	sample := map[string]func(){
+		"cache": cache, "config": config, "journal": journal, "leader": leader, "poller": poller,
+		"scheduler": scheduler,
+	}[flag.Arg(0)]
 	if sample == nil || flag.NArg() != 1 || os.Getenv("ETCD_ENDPOINTS") == "" {
-		log.Fatal("usage: quoin-lab exec -- samples [-fixed] [-for DURATION] cache|config|journal|leader|poller")
+		log.Fatal("usage: quoin-lab exec -- samples [-fixed] [-for DURATION] cache|config|journal|leader|poller|scheduler")
 	}
 	go sample()
 	for *duration == 0 {

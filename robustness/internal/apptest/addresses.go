@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -17,12 +18,13 @@ import (
 // Loopback is where the lab listens by default.
 const Loopback = "127.0.0.1"
 
-// addresses say how clients reach the lab.
+// addresses say how clients reach one cluster.
 type addresses struct {
 	listen    netip.Addr
 	advertise string
-	tls       bool  // on the members' ports
-	ports     []int // of the members
+	tls       bool // on the members' ports
+	// ports has a port of each member for each instance, and then, if needed, for all other clients.
+	ports [][]int
 }
 
 func (a addresses) local(port int) string {
@@ -41,18 +43,18 @@ func (a addresses) url(port int) string {
 	return a.controlURL(port)
 }
 
-func (a addresses) endpoints() string {
+func (a addresses) endpoints(client int) string {
 	var urls []string
-	for _, port := range a.ports {
+	for _, port := range a.ports[client] {
 		urls = append(urls, a.url(port))
 	}
 	return strings.Join(urls, ",")
 }
 
-// reserveAddresses checks the options, and reserves a client port for each member until ctx is done: the given ones first, then free ones.
+// reserveAddresses checks the options, and reserves the client ports until ctx is done: the given ones first, then free ones.
 func reserveAddresses(ctx context.Context, o Options) (addresses, error) {
 	ip, err := netip.ParseAddr(cmp.Or(o.Listen, Loopback))
-	a := addresses{listen: ip, advertise: cmp.Or(o.Advertise, ip.String()), tls: o.TLS != "", ports: o.Ports}
+	a := addresses{listen: ip, advertise: cmp.Or(o.Advertise, ip.String()), tls: o.TLS != ""}
 	switch {
 	case err != nil:
 		return a, fmt.Errorf("--listen takes an IP address without a port, not %q; use --port for the port", o.Listen)
@@ -73,13 +75,19 @@ func reserveAddresses(ctx context.Context, o Options) (addresses, error) {
 			return a, err
 		}
 	}
-	for len(a.ports) < clusterSize {
+	clients := o.Instances
+	if o.Instances > 1 || o.Check != "" {
+		clients++
+	}
+	ports := slices.Clone(o.Ports)
+	for len(ports) < clients*clusterSize {
 		address, err := launch.AddressOn(ctx, ip.String())
 		if err != nil {
 			return a, err
 		}
-		a.ports = append(a.ports, int(netip.MustParseAddrPort(address).Port()))
+		ports = append(ports, int(netip.MustParseAddrPort(address).Port()))
 	}
+	a.ports = slices.Collect(slices.Chunk(ports, clusterSize))
 	return a, nil
 }
 

@@ -110,9 +110,13 @@ func (f *injection) expireTokens(ctx context.Context) error {
 	if f.user == nil {
 		return errNoAuth
 	}
-	before := f.net.Traffic(relay.All).InvalidTokens
+	before := f.net.Traffic(relay.All)
 	f.begin(fmt.Sprintf("invalidating the tokens of the user %q", f.user.Name), func() string {
-		return reached(count(f.net.Traffic(relay.All).InvalidTokens-before, "request"))
+		now := f.net.Traffic(relay.All)
+		if f.learns && now.InvalidTokens == before.InvalidTokens { // A service may log in before each request.
+			return reached(count(now.Requests-before.Requests, "new request"))
+		}
+		return reached(count(now.InvalidTokens-before.InvalidTokens, "request"))
 	})
 	return retry(ctx, "invalidate the tokens", func(ctx context.Context) error {
 		m := f.members[0]

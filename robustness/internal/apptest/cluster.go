@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -21,7 +22,6 @@ import (
 
 	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/internal/launch"
-	"quoin.dev/quoin/robustness/history"
 	"quoin.dev/quoin/robustness/internal/binaries"
 	"quoin.dev/quoin/robustness/internal/relay"
 	"quoin.dev/quoin/robustness/internal/supervisor"
@@ -36,7 +36,7 @@ const (
 	lockoutTimeout = 15 * time.Second
 )
 
-// member is a server behind two relays. Its ClientURL and PeerURL are those of the relays; the lab's own calls bypass them.
+// member is a server behind relays. Its ClientURL and PeerURL are those of the relays; the lab's own calls bypass them.
 type member struct {
 	*launch.Member
 	pb.KVClient
@@ -45,28 +45,29 @@ type member struct {
 	pb.WatchClient
 	pb.AuthClient
 
-	login          *login
-	id             uint64
-	clients, peers *relay.Port
-	stopping       atomic.Bool
-	exit           sync.WaitGroup // waits until the exit of the process has been handled
+	login    *login
+	id       uint64
+	clients  []*relay.Port
+	peers    *relay.Port
+	stopping atomic.Bool
+	exit     sync.WaitGroup // waits until the exit of the process has been handled
 }
 
-// cluster is the members of a run and their network.
+// cluster is the members of a stage and their network.
 type cluster struct {
 	members    []*member
 	net        *relay.Network
 	supervisor *supervisor.Supervisor
 	// user is the application's, or nil without authentication.
 	user *User
-	// abort ends the run as inconclusive.
+	// abort ends the stage as inconclusive.
 	abort func(error)
 }
 
-// create adds a stopped member for each client address. Their resources are released when ctx is done.
-func (c *cluster) create(ctx context.Context, server history.Binary, dataDir, logDir string, a addresses) error {
+// create adds the members, stopped. They advertise the ports of one client. Their resources are released when ctx is done.
+func (c *cluster) create(ctx context.Context, server server, dataDir, logDir string, a addresses, advertised int) error {
 	token, password := rand.Text(), rand.Text()
-	for i, port := range a.ports {
+	for i := range clusterSize {
 		m, err := launch.New(ctx, memberName(i), server.Path, dataDir, "http")
 		if err != nil {
 			return err
@@ -83,20 +84,21 @@ func (c *cluster) create(ctx context.Context, server history.Binary, dataDir, lo
 			return err
 		}
 		context.AfterFunc(ctx, func() { conn.Close() })
+		var clients []*relay.Port
+		for client, ports := range a.ports {
+			clients = append(clients, c.net.ClientPort(client, m.Name, a.local(ports[i]), m.Endpoint()))
+		}
 		c.members = append(c.members, &member{
 			Member: m, KVClient: pb.NewKVClient(conn), LeaseClient: pb.NewLeaseClient(conn), MaintenanceClient: pb.NewMaintenanceClient(conn),
 			WatchClient: pb.NewWatchClient(conn), AuthClient: pb.NewAuthClient(conn), login: login,
-			clients: c.net.ClientPort(m.Name, a.local(port), m.Endpoint()),
-			peers:   c.net.PeerPort(m.Name, peerAddress, strings.TrimPrefix(m.PeerURL, "http://")),
+			clients: clients, peers: c.net.PeerPort(m.Name, peerAddress, strings.TrimPrefix(m.PeerURL, "http://")),
 		})
 		m.Extra = []string{"--listen-client-urls=" + m.ClientURL, "--listen-peer-urls=" + m.PeerURL}
-		if server.Name == binaries.Quoin { // No fault loses the page cache, and a busy disk would cause outages that the timeline lacks.
-			m.Flags = []string{"--unsafe-no-fsync"}
-		}
+		m.Flags = slices.Clone(server.flags)
 		if c.user != nil {
 			login.password, m.Flags = password, append(m.Flags, "--bcrypt-cost=4")
 		}
-		m.ClientURL, m.PeerURL = a.url(port), "http://"+peerAddress
+		m.ClientURL, m.PeerURL = a.url(a.ports[advertised][i]), "http://"+peerAddress
 		m.State, m.Token, m.LogFile = "new", token, filepath.Join(logDir, m.Name+".log")
 		m.Node, m.Env = &launch.Child{Attr: supervisor.ChildAttr()}, binaries.Env() // On a Node, it inherits no variables.
 	}
@@ -116,7 +118,9 @@ func (c *cluster) recover(ctx context.Context) error {
 
 func (c *cluster) admitClients() (err error) {
 	for _, m := range c.members {
-		err = errors.Join(err, m.clients.Open())
+		for _, port := range m.clients {
+			err = errors.Join(err, port.Open())
+		}
 	}
 	return err
 }
@@ -169,7 +173,9 @@ func (c *cluster) launch(ctx context.Context, m *member) error {
 // stop signals the member and waits for its exit. It kills the member when ctx is done.
 func (m *member) stop(ctx context.Context, s syscall.Signal) error {
 	m.stopping.Store(true)
-	m.clients.Refuse()
+	for _, port := range m.clients {
+		port.Refuse()
+	}
 	if s != syscall.SIGKILL {
 		ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 		defer cancel()

@@ -3,6 +3,7 @@ package apptest
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"crypto/subtle"
 	"encoding/json"
 	"errors"
@@ -12,12 +13,17 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"quoin.dev/quoin/robustness/history"
 )
 
 // The variables through which the command finds the lab.
 const urlVariable, tokenVariable = "QUOIN_LAB_URL", "QUOIN_LAB_TOKEN"
+
+// patienceOnDemand is how long a request waits for the precondition of its fault. A test may just have started its client.
+const patienceOnDemand = 5 * time.Second
 
 // reply is the body of a response of the control API.
 type reply struct {
@@ -31,38 +37,41 @@ type reply struct {
 // control serves the command's requests for faults.
 type control struct {
 	token string
-	// takeOver stops the schedule, and waits for it.
-	takeOver func()
+	// interrupt ends the request that is being served, and so leaves its fault active.
+	interrupt func()
+	// takenOver is set once the command has sent a request.
+	takenOver atomic.Bool
 
 	mu       sync.Mutex // serializes the requests, and guards the fields below
 	injector *injector
-	closed   bool
+	// stopFaults stops the lab's own faults, and waits for them.
+	stopFaults func()
+	closed     bool
 }
 
-// startSchedule injects faults until due is done, and returns a function that waits until the last one is healed. If its parent ctx is
-// done, that fault stays active.
-func (c *control) startSchedule(ctx, due context.Context, s schedule) (wait func()) {
-	holds, stopHolding := context.WithCancel(ctx)
-	waits, stopWaiting := context.WithCancel(due)
+func newControl(in *injector) *control {
+	return &control{token: rand.Text(), interrupt: func() {}, injector: in, stopFaults: func() {}, closed: true}
+}
+
+// start runs the lab's own faults in the background, until the command takes over. That ends the context which they receive. They must
+// then heal an active fault at once, unless ctx is done too. start returns a function that waits for them.
+func (c *control) start(ctx context.Context, faults func(own context.Context)) (wait func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	own, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	running.Go(func() { s.run(ctx, holds, waits, c.injector) })
-	c.takeOver = func() {
-		if waits.Err() == nil && len(s.kinds) > 0 {
-			c.injector.timeline.note("the command controls the faults from now on")
-		}
-		stopWaiting()
-		stopHolding()
-		running.Wait()
-	}
+	running.Go(func() { faults(own) })
+	c.stopFaults = func() { stop(); running.Wait() }
+	c.closed = false
 	return running.Wait
 }
 
-// close stops the schedule and rejects further requests. The caller then owns the injector.
+// close stops the lab's faults and rejects further requests. The caller then owns the injector.
 func (c *control) close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed = true
-	c.takeOver()
+	c.stopFaults()
 }
 
 // handler runs requests under ctx, so that a caller that disconnects leaves no fault half injected.
@@ -95,10 +104,14 @@ func (c *control) serve(ctx context.Context, r *http.Request, action func(contex
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.takeOver(); ctx.Err() != nil || c.closed {
+	if ctx.Err() != nil || c.closed {
 		return http.StatusServiceUnavailable, reply{Message: "the run is stopping"}
 	}
-	switch body, err := action(ctx, &injection{kind: k, prefix: prefix}); {
+	if !c.takenOver.Swap(true) {
+		c.injector.timeline.note("the command controls the faults from now on")
+	}
+	c.stopFaults()
+	switch body, err := action(ctx, &injection{kind: k, prefix: prefix, patience: patienceOnDemand}); {
 	case isUnmet(err):
 		return http.StatusConflict, reply{Message: err.Error()}
 	case err != nil:

@@ -9,8 +9,8 @@ import (
 )
 
 // environment returns the command's variables. Of duplicates, the last one counts.
-func environment(a addresses, user *User, controlURL, token string) []string {
-	endpoints := a.endpoints()
+func environment(a addresses, client int, user *User, controlURL, token string) []string {
+	endpoints := a.endpoints(client)
 	env := slices.DeleteFunc(os.Environ(), func(variable string) bool {
 		name, _, _ := strings.Cut(variable, "=")
 		setting, ok := strings.CutPrefix(name, "ETCDCTL_")

@@ -128,27 +128,34 @@ func TestEnvironmentAndStreams(t *testing.T) {
 func TestInvalidUsage(t *testing.T) {
 	t.Parallel()
 	for args, want := range map[string]string{
-		"":                             "name the command",
-		"./missing":                    "cannot run the command",
-		"--server=./missing true":      "cannot run ./missing",
-		"--faults=flood true":          `unknown fault "flood"`,
-		"--faults=none,nospace true":   "either",
-		"--for=0 true":                 "must be positive",
-		"--for=5m true":                "before --for ends",
-		"--recovery=1m true":           "needs --for",
-		"--faults=startup-outage true": "needs --for",
-		"--faults=expired-token true":  "add --auth",
-		"--user=alice true":            "NAME:PASSWORD",
-		"--ignore=flood true":          `unknown finding "flood"`,
-		"--fail-on=flood:k true":       `unknown finding "flood"`,
-		"--for=1m --learn=1m true":     "shorter",
-		"--external":                   "needs --for",
-		"--external --for=1m true":     "takes no command",
-		"--external --for=1m --tls":    "needs --tls-dir",
-		"--tls=yes true":               "--tls=server",
-		"--listen=127.0.0.1:2379 true": "without a port",
-		"--listen=0.0.0.0 true":        "needs --advertise",
-		"--port=65536 true":            "not between",
+		"":                                "name the command",
+		"./missing":                       "cannot run the command",
+		"--server=./missing true":         "cannot run ./missing",
+		"--faults=flood true":             `unknown fault "flood"`,
+		"--faults=none,nospace true":      "either",
+		"--for=0 true":                    "must be positive",
+		"--for=5m true":                   "before --for ends",
+		"--recovery=1m true":              "needs --for",
+		"--faults=startup-outage true":    "needs --for",
+		"--faults=expired-token true":     "add --auth",
+		"--user=alice true":               "NAME:PASSWORD",
+		"--ignore=flood true":             `unknown finding "flood"`,
+		"--fail-on=flood:k true":          `unknown finding "flood"`,
+		"--for=1m --learn=1m true":        "shorter",
+		"--external":                      "needs --for",
+		"--external --for=1m true":        "takes no command",
+		"--external --for=1m --tls":       "needs --tls-dir",
+		"--jobs=2 true":                   "need --for",
+		"--check=true true":               "need --for",
+		"--for=1m --jobs=0 true":          "between 1 and",
+		"--for=1m --instances=17 true":    "between 1 and",
+		"--for=1m --check= true":          "takes a shell command",
+		"--for=1m --jobs=2 --port=1 true": "remove --port",
+		"--external --for=1m --jobs=2":    "cannot do with --external",
+		"--tls=yes true":                  "--tls=server",
+		"--listen=127.0.0.1:2379 true":    "without a port",
+		"--listen=0.0.0.0 true":           "needs --advertise",
+		"--port=65536 true":               "not between",
 	} {
 		newLab(t, strings.Fields(args)...).expect(2, want)
 	}
@@ -196,7 +203,7 @@ func TestNothingIsLeftBehind(t *testing.T) {
 			case "crashed command":
 				fmt.Fprintln(stdin, "kill -9 $$")
 			case "crashed member":
-				must(0, syscall.Kill(processes(must(filepath.Glob(l.temp + "/*/m1"))[0])[0], syscall.SIGKILL))
+				must(0, syscall.Kill(processes(must(filepath.Glob(l.temp + "/*/*/m1"))[0])[0], syscall.SIGKILL))
 			default:
 				must(0, l.Process.Signal(test.signal))
 			}

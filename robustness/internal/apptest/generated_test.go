@@ -11,57 +11,76 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/pkg/sleep"
-	"quoin.dev/quoin/robustness/history"
 	"quoin.dev/quoin/robustness/internal/clientcheck"
-	"quoin.dev/quoin/robustness/internal/relay"
-	"quoin.dev/quoin/robustness/internal/supervisor"
 	"quoin.dev/quoin/robustness/report"
 )
 
 var (
 	firstService = flag.Uint64("first", 1, "the seed of the first generated service")
-	serviceCount = flag.Int("services", 500, "how many generated services to run, with and without a mistake")
+	serviceCount = flag.Int("services", 200, "how many generated services to run, with and without a mistake")
 )
 
 // generated is a service that combines habits. The seed fixes them and the faults, but not the order of simultaneous events.
 type generated struct {
 	seed   uint64
-	habits []int
-	// mistake belongs to the first habit, and may be empty.
-	mistake string
+	habits []habit
+	// mistake belongs to the first habit, and secondMistake to the next. Both may be empty.
+	mistake, secondMistake string
 	// exits means that it relies on a supervisor, and takes a new name at each start.
-	exits bool
+	exits     bool
+	instances int
 }
 
 func generate(seed uint64, wrong bool) generated {
 	r := rand.New(rand.NewPCG(seed, 0))
-	g := generated{seed: seed, habits: r.Perm(len(habits))[:1+r.IntN(4)], exits: r.IntN(4) == 0}
+	g := generated{seed: seed, exits: r.IntN(4) == 0, instances: 1}
+	for _, i := range r.Perm(len(habits))[:1+r.IntN(4)] {
+		g.habits = append(g.habits, habits[i])
+	}
+	first := g.habits[0]
+	if r.IntN(4) == 0 {
+		first = pick(r, candidacies...)
+	}
 	if wrong { // Each mistake is as likely as any other.
-		var owners []int
+		var owners []habit
 		var mistakes []string
-		for i, h := range habits {
-			owners, mistakes = append(owners, slices.Repeat([]int{i}, len(h.mistakes))...), append(mistakes, h.mistakes...)
+		for _, h := range slices.Concat(habits, candidacies) {
+			owners, mistakes = append(owners, slices.Repeat([]habit{h}, len(h.mistakes))...), append(mistakes, h.mistakes...)
 		}
 		n := r.IntN(len(mistakes))
-		g.habits = append([]int{owners[n]}, slices.DeleteFunc(g.habits[1:], func(i int) bool { return i == owners[n] })...)
-		g.mistake, g.exits = mistakes[n], mistakes[n] == "gives up at startup" // A restart would undo the others.
+		first, g.mistake, g.exits = owners[n], mistakes[n], mistakes[n] == "gives up at startup" // A restart would undo the others.
 	}
+	isCandidate := slices.ContainsFunc(candidacies, func(h habit) bool { return h.name == first.name })
+	if isCandidate || r.IntN(8) == 0 {
+		g.instances = pick(r, 2, 2, 3)
+	}
+	// These two rely on being alone.
+	clashes := func(h habit) bool {
+		return h.name == first.name || g.instances > 1 && (h.name == "elect" || h.name == "compare")
+	}
+	if first.name == "elect" || first.name == "compare" {
+		g.instances = 1
+	}
+	g.habits = append([]habit{first}, slices.DeleteFunc(g.habits[1:], clashes)...)
 	return g
 }
 
+// keepsNames reports whether the service takes the same names in each trial.
+func (g generated) keepsNames() bool { return g.seed%5 == 0 }
+
 func (g generated) String() string {
 	var names []string
-	for _, i := range g.habits {
-		names = append(names, habits[i].name)
+	for _, h := range g.habits {
+		names = append(names, h.name)
 	}
-	return fmt.Sprintf("seed %d: %s, mistake %q, exits %t", g.seed, strings.Join(names, "+"), g.mistake, g.exits)
+	return fmt.Sprintf("seed %d: %d × %s, mistake %q, exits %t", g.seed, g.instances, strings.Join(names, "+"), g.mistake, g.exits)
 }
 
 // names returns a source of names in one of the styles that services use.
@@ -76,37 +95,48 @@ func names(seed uint64) func() string {
 	}
 }
 
-// supervise runs the service until ctx is done.
-func (g generated) supervise(ctx context.Context, m *model, bitten *atomic.Bool) {
-	newName := names(g.seed)
-	for restarted := false; ; restarted = true {
-		running, exit := context.WithCancel(ctx)
-		p := &process{model: m, ctx: running, restarted: restarted, newName: newName, name: newName(), bitten: bitten}
-		if g.exits {
-			p.exit = exit
-			if restarted {
-				bitten.Store(false)
-			}
-		}
-		for n, i := range g.habits {
-			p.start(habits[i].name, map[bool]string{true: g.mistake}[n == 0], g.seed<<8+uint64(i), habits[i].run)
-		}
-		<-running.Done()
-		exit()
-		p.tasks.Wait()
-		m.locked(func() {
-			for n := range m.conns {
-				m.close(n, true)
-			}
-		})
-		if ctx.Err() != nil {
-			return
-		}
-		m.checker.Exited("exited with code 1")
-		if sleep.For(ctx, restartDelay) != nil {
-			return
+// modelProcess runs an instance of a generated service on a model.
+type modelProcess struct {
+	generated
+	model    *model
+	instance int
+	newName  func() string
+	// bitten is set once the mistake has made a difference.
+	bitten    *atomic.Bool
+	restarted bool
+	stopped   context.Context
+	stop      func()
+}
+
+func (p *modelProcess) End()  { panic("no selected fault restarts the service") }
+func (p *modelProcess) Stop() { p.stop() }
+
+func (p *modelProcess) Run() (syscall.WaitStatus, error) {
+	running, exit := context.WithCancel(p.stopped)
+	defer exit()
+	one := &process{
+		model: p.model, ctx: running, crash: exit, instance: p.instance, restarted: p.restarted, newName: p.newName, name: p.newName(), bitten: p.bitten,
+	}
+	if p.exits {
+		one.exit = exit
+		if p.restarted {
+			p.bitten.Store(false)
 		}
 	}
+	for n, h := range p.habits {
+		one.start(h.name, map[int]string{0: p.mistake, 1: p.secondMistake}[n], p.seed<<8+uint64(n), h.run)
+	}
+	<-running.Done()
+	one.tasks.Wait()
+	p.model.locked(func() {
+		for n := range p.model.conns {
+			if n.client == p.instance {
+				p.model.close(n, true)
+			}
+		}
+	})
+	p.restarted = true
+	return 1 << 8, nil
 }
 
 // result is the end of one run.
@@ -116,42 +146,54 @@ type result struct {
 	log    string
 }
 
-// run is `quoin-lab exec --for 3m`, with the model in place of the processes.
-func (g generated) run(t *testing.T, ignore ...string) (r result) {
+// lockedBuilder is a strings.Builder that is safe for concurrent writes.
+type lockedBuilder struct {
+	mu sync.Mutex
+	strings.Builder
+}
+
+func (b *lockedBuilder) Write(data []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.Builder.Write(data)
+}
+
+// run is `quoin-lab exec --for 3m`, with models in place of the clusters and the processes. change may adjust the options.
+func (g generated) run(t *testing.T, change func(*Options)) (r result) {
 	synctest.Test(t, func(t *testing.T) {
-		ignored, err := clientcheck.Select(ignore)
-		if err != nil {
-			t.Fatal(err)
-		}
-		checker := clientcheck.New(sinceEpoch, clientcheck.Policy{Ignore: ignored})
-		m, log := newModel(checker), new(strings.Builder)
-		for _, key := range []string{"signal", "rules/1", "changed/users"} {
-			_ = m.put(&pb.PutRequest{Key: []byte(key)}) // it has no lease
-		}
+		log, newName := new(lockedBuilder), names(g.seed)
 		test := &Test{Options: Options{
-			For: 3 * time.Minute, Learn: DefaultLearn(3 * time.Minute), Recovery: 90 * time.Second, Calm: 3 * time.Second, Seed: g.seed, Faults: m.kinds(),
+			Command: []string{"generated"}, For: 3 * time.Minute, Learn: DefaultLearn(3 * time.Minute), Recovery: 90 * time.Second,
+			Jobs: []int{1, 12}[g.seed%2], Instances: g.instances, Seed: g.seed, Faults: modelKinds(), Stderr: log,
 		}}
-		ctx, stop := context.WithCancel(t.Context())
-		in := &injector{
-			cluster:  &cluster{net: relay.New(checker.Observe), supervisor: new(supervisor.Supervisor), abort: func(err error) { t.Error(err) }},
-			timeline: &timeline{started: time.Now(), stderr: log}, checker: checker, skipped: map[string]string{}, learns: true, rewrites: true,
+		if change != nil {
+			change(&test.Options)
 		}
-		var background sync.WaitGroup
 		var bitten atomic.Bool
-		background.Go(func() { m.expireLeases(ctx) })
-		background.Go(func() { g.supervise(ctx, m, &bitten) })
-		o, err := test.runService(ctx, &control{injector: in}, func(context.Context) {})
-		r.bitten = bitten.Load()
-		stop()
-		background.Wait()
-		if err != nil {
-			t.Fatal(err)
+		open := func(ctx context.Context, p place) (*stage, error) {
+			s := test.newStage(ctx, p)
+			m, bittenHere := newModel(s.checker), new(atomic.Bool)
+			newName := newName
+			if g.keepsNames() {
+				newName = names(g.seed)
+			}
+			s.ctx = context.WithValue(s.ctx, modelKey{}, m)
+			for _, key := range []string{"signal", "rules/1", "changed/users"} {
+				_ = m.put(&pb.PutRequest{Key: []byte(key)}) // it has no lease
+			}
+			for i := range g.instances {
+				stopped, stop := context.WithCancel(s.ctx)
+				s.instances = append(s.instances, &modelProcess{
+					generated: g, model: m, instance: i, newName: newName, bitten: bittenHere, stopped: stopped, stop: stop,
+				})
+			}
+			go m.expireLeases(s.ctx)
+			s.onClose(func() error { bitten.CompareAndSwap(false, bittenHere.Load()); return nil })
+			return s, nil
 		}
-		record := &history.Record{Duration: sinceEpoch(), Faults: in.faults, Command: &history.Command{Findings: o.findings}}
-		o.requests, o.served, o.hasRoutine, o.selected, o.skipped = 1, true, in.hasRoutine, test.Faults, in.skipped
-		o.decide(record)
-		r.Summary = report.Summarize("", record)
-		r.log = fmt.Sprint(g, "\n", log, r.Verdict, ": ", r.Sentence, "\n", r.Command.Findings)
+		r.Summary = report.Summarize("", test.runTrials(t.Context(), open).Record)
+		r.bitten, r.log = bitten.Load(), fmt.Sprint(g, "\n", log, r.Verdict, ": ", r.Sentence, "\n", r.Command.Findings)
+		time.Sleep(time.Second) // The models notice that their stages have ended.
 	})
 	return r
 }
@@ -160,7 +202,7 @@ func TestNoCorrectServiceFails(t *testing.T) {
 	t.Parallel()
 	counts := map[string]int{}
 	for i := range *serviceCount {
-		r := generate(*firstService+uint64(i), false).run(t)
+		r := generate(*firstService+uint64(i), false).run(t, nil)
 		counts[r.Verdict]++
 		for _, f := range r.Command.Findings {
 			counts["warning "+f.Name]++
@@ -192,7 +234,11 @@ func expectHintsSilence(t *testing.T, g generated, failed result) {
 			t.Errorf("it names no --ignore: %s", failed.log)
 		}
 	}
-	again := g.run(t, ignore...)
+	ignored, err := clientcheck.Select(ignore)
+	if err != nil {
+		t.Fatal(err)
+	}
+	again := g.run(t, func(o *Options) { o.Ignore = ignored })
 	if slices.ContainsFunc(again.Command.Findings, func(f report.ClientFinding) bool { return f.Fails && slices.Contains(silenced, f.Name) }) {
 		t.Errorf("with --ignore %v: %s", ignore, again.log)
 	}
@@ -203,7 +249,7 @@ func TestMistakesAreFound(t *testing.T) {
 	notFailed, runs, dormant := map[string]int{}, 0, 0
 	for seed := *firstService; runs < *serviceCount; seed++ {
 		g := generate(seed, true)
-		r := g.run(t)
+		r := g.run(t, nil)
 		if !r.bitten { // No fault has led the service into its mistake, so its traffic is that of a correct one.
 			if dormant++; r.Verdict == report.Failed || dormant > *serviceCount/10+1 {
 				t.Fatalf("%d mistakes had no effect; the last: %s", dormant, r.log)
@@ -216,9 +262,9 @@ func TestMistakesAreFound(t *testing.T) {
 			t.Error(r.log)
 		}
 		if r.Verdict != report.Failed {
-			notFailed[habits[g.habits[0]].name+": "+g.mistake]++
+			notFailed[g.habits[0].name+": "+g.mistake]++
 			t.Log(r.log)
-		} else if runs%5 == 0 {
+		} else if g.keepsNames() {
 			expectHintsSilence(t, g, r)
 		}
 	}

@@ -15,28 +15,39 @@ import (
 	"quoin.dev/pkg/sleep"
 )
 
-// habits are the parts of a generated service. Each recovers correctly, unless it has one of its mistakes.
-var habits = []struct {
+// habit is a part of a generated service. It recovers correctly, unless it has one of its mistakes.
+type habit struct {
 	name     string
 	run      func(*task)
 	mistakes []string
-}{
+}
+
+var habits = []habit{
 	{"read", (*task).read, []string{"stops", "hangs later", "no timeout", "keeps a dead connection", "gives up at startup"}},
 	{"write", (*task).write, []string{"stops", "hangs later", "no backoff"}},
 	{"compare", (*task).compare, []string{"keeps its old revision"}},
 	{"mirror", (*task).mirror, []string{"stops", "stops at a compaction", "resumes from now", "insists on its revision", "skips a compaction", "no keepalive"}},
 	{"reload", (*task).reload, []string{"stops", "does not reload"}},
 	{"invalidate", (*task).invalidate, []string{"stops"}},
-	{"register", (*task).register, []string{"stops", "registers once", "renews only the first lease", "renews the lost lease"}},
+	{"register", (*task).register, []string{"stops", "registers once", "renews only the first lease", "renews the lost lease", "omits the lease"}},
+	{"announce", (*task).announce, []string{"stops", "expects its key"}},
 	{"elect", (*task).elect, []string{"campaigns once", "standby ignores its lease"}},
+}
+
+// candidacies are the habits of a service that runs as several instances, one of which leads.
+var candidacies = []habit{
+	{"queue", (*task).queue, []string{"campaigns once", "standby ignores its lease", "keeps working", "never takes over"}},
+	{"lock", (*task).lock, []string{"campaigns once", "keeps working", "never takes over"}},
 }
 
 // process is one start of a generated service.
 type process struct {
 	*model
-	ctx context.Context
-	// exit, if set, ends the process at its first error. restarted means that it is not the first.
-	exit      func()
+	ctx      context.Context
+	instance int
+	// crash ends the process. exit, if set, does so at its first error.
+	crash, exit func()
+	// restarted means that it is not the first.
 	restarted bool
 	newName   func() string
 	name      string
@@ -65,7 +76,7 @@ func (p *process) start(habit, mistake string, seed uint64, run func(*task)) {
 		layout: pick(r, "app/HABIT", "app/HABIT/NAME", "NAME/HABIT", "/app/NAME/HABIT/NAME", "HABIT-NAME", "NAME.HABIT", "app/NAME:80/HABIT/state"),
 		every:  pick(r, 300*time.Millisecond, time.Second, 3*time.Second, 6*time.Second), pause: pick(r, 50*time.Millisecond, time.Second, 4*time.Second),
 		modelClient: &modelClient{
-			model: p.model, ctx: p.ctx, perCall: r.IntN(2) == 0,
+			model: p.model, ctx: p.ctx, instance: p.instance, perCall: r.IntN(2) == 0,
 			timeout: pick(r, time.Second, 2*time.Second), keepalive: pick(r, 5*time.Second, 30*time.Second),
 		},
 	}
@@ -75,7 +86,7 @@ func (p *process) start(habit, mistake string, seed uint64, run func(*task)) {
 // client returns another client with the same settings.
 func (t *task) client() *modelClient {
 	c := t.modelClient
-	return &modelClient{model: c.model, ctx: c.ctx, timeout: c.timeout, keepalive: c.keepalive, perCall: c.perCall}
+	return &modelClient{model: c.model, ctx: c.ctx, instance: c.instance, timeout: c.timeout, keepalive: c.keepalive, perCall: c.perCall}
 }
 
 func (t *task) key(name string) string {
@@ -203,7 +214,24 @@ func (t *task) mirror() {
 	}
 	prefix := pick(t.random, "routes/", t.key(t.name)+"/")
 	t.process.locked(func() { _ = t.process.put(&pb.PutRequest{Key: []byte(prefix + "first")}) })
+	if t.random.IntN(3) == 0 {
+		t.process.start("job", "", t.random.Uint64(), func(submitter *task) { submitter.submit(prefix) })
+	}
 	t.follow(prefix, prefix, style)
+}
+
+// submit creates jobs below a prefix, and waits for each with a short watch.
+func (t *task) submit(prefix string) {
+	job, watcher := 0, t.client()
+	t.repeat(func() error {
+		job++
+		key := fmt.Sprint(prefix, "jobs/", job)
+		if err := t.set(key, "", 0); err != nil {
+			return err
+		}
+		_, err := watcher.watch(key, new(int64(0)), time.Second/2, func() error { return nil })
+		return err
+	})
 }
 
 // reload takes one key as the signal to read others again.
@@ -285,7 +313,9 @@ func (t *task) register() {
 	ttl, renames, revokes := pick(t.random, 5*time.Second, 10*time.Second, 20*time.Second), t.random.IntN(2) == 0, t.random.IntN(2) == 0
 	for name, again := t.name, false; ; {
 		lease, err := t.grant(ttl)
-		if err == nil {
+		if err == nil && again && t.has("omits the lease") {
+			err = t.set(t.key(name), name, 0)
+		} else if err == nil {
 			err = t.set(t.key(name), name, lease)
 		}
 		if err != nil {
@@ -302,6 +332,28 @@ func (t *task) register() {
 		}
 		if revokes {
 			_, _ = t.do(&pb.LeaseRevokeRequest{ID: lease}) // it expires in any case
+		}
+	}
+}
+
+// announce keeps a key alive by putting it with a new lease each time.
+func (t *task) announce() {
+	key, ttl, announced := t.key(t.name), 4*max(t.every, time.Second), false
+	for {
+		list, err := t.get(key)
+		if err == nil && announced && len(list.Kvs) == 0 && t.has("expects its key") {
+			return
+		}
+		var lease int64
+		if err == nil {
+			lease, err = t.grant(ttl)
+		}
+		if err == nil {
+			err = t.set(key, "", lease)
+		}
+		announced = announced || err == nil
+		if err == nil && !t.sleep(t.every) || err != nil && !t.retries(err) {
+			return
 		}
 	}
 }

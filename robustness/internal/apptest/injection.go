@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/robustness/history"
 	"quoin.dev/quoin/robustness/internal/clientcheck"
 	"quoin.dev/quoin/robustness/internal/relay"
@@ -27,21 +28,17 @@ func isUnmet(err error) bool {
 	return ok
 }
 
-// injector injects one fault at a time. First the schedule owns it, then the requests of the command.
+// injector injects one fault at a time. First the lab owns it, then the requests of the command.
 type injector struct {
 	*cluster
 	timeline *timeline
 	checker  *clientcheck.Checker
-	// stopFollowing ends follow. restartService is set only with Options.For.
+	// stopFollowing ends follow. restartService is set only for a service.
 	stopFollowing, restartService func()
-	// learns and rewrites are set for a service. hasRoutine means that it did something regularly before the first fault.
-	learns, rewrites, hasRoutine bool
+	// learns and rewrites are set for a service.
+	learns, rewrites bool
 	// injected is set from the first fault on.
 	injected atomic.Bool
-	// extension is the time that does not count toward Options.For: waits for a recovery, and all leases of a round but one.
-	extension atomic.Int64
-	// leasesLeft is how many more leases the current round takes.
-	leasesLeft int
 	// utl is the path of quoinutl or etcdutl, if there is one.
 	utl      string
 	snapshot snapshot
@@ -60,6 +57,10 @@ type injection struct {
 	step plan.Step
 	// prefix, if set, limits lost-lease to the leases of the keys that start with it.
 	prefix string
+	// aim is the part of a service's routine that the fault must hit. Its zero value leaves the choice to the fault.
+	aim aim
+	// patience bounds the wait for a precondition.
+	patience time.Duration
 	// reach describes how the fault has reached clients, or returns "". begin sets it.
 	reach func() string
 	// undo, if set, is what healing needs besides lifting the network's rules and starting the members.
@@ -71,18 +72,10 @@ type injection struct {
 
 func (f *injection) scheduled() bool { return f.step.Fault != "" }
 
-// waitFor waits for a precondition. The schedule soon tries another fault, while a test may just have started its client.
-func (f *injection) waitFor(ctx context.Context, condition func() bool) bool {
-	if f.scheduled() {
-		return await(ctx, time.Second/2, condition)
-	}
-	return await(ctx, 5*time.Second, condition)
-}
-
 // begin announces the fault, just before it changes anything.
 func (f *injection) begin(detail string, reach func() string, targets ...*member) {
 	f.active, f.reach = f, reach
-	f.record = history.Fault{Kind: f.kind.Name, Detail: detail, Demand: f.kind.Demand}
+	f.record = history.Fault{Kind: f.kind.Name, Detail: detail, Demand: cmp.Or(f.aim.demand(), f.kind.Demand)}
 	for _, m := range targets {
 		f.record.Members = append(f.record.Members, m.Name)
 	}
@@ -90,14 +83,12 @@ func (f *injection) begin(detail string, reach func() string, targets ...*member
 	if f.kind.Name == isolatedMember {
 		fault.Isolated = targets[0].Name
 	}
-	if f.learns && !f.injected.Load() {
-		routine := f.checker.Learn()
-		f.hasRoutine = routine != ""
-		f.timeline.note("the service %s", cmp.Or(routine, "has shown no routine; a longer --learn finds rarer requests"))
+	if f.learns {
+		f.checker.Learn()
 	}
 	f.checker.Inject(fault)
 	f.injected.Store(true)
-	f.record.Injected = f.timeline.note("%s: %s. The application must %s.", f.kind.Name, detail, f.kind.Demand)
+	f.record.Injected = f.timeline.note("%s: %s. The application must %s.", f.kind.Name, detail, f.record.Demand)
 }
 
 // prove records the evidence that the fault took effect.
@@ -119,6 +110,24 @@ func (f *injection) state() history.Fault {
 func (in *injector) inject(ctx context.Context, f *injection) error {
 	f.injector = in
 	return in.check(ctx, f.kind, f.kind.inject(f, ctx))
+}
+
+// carryOut injects one of the lab's own faults, holds it and heals it. It waits at most patience for the fault to reach a client. Once own
+// is done, it heals at once. If ctx is done too, the fault stays active.
+func (in *injector) carryOut(ctx, own context.Context, f *injection, patience time.Duration) error {
+	if err := in.inject(ctx, f); err != nil {
+		return err
+	}
+	if f.kind.hold > 0 {
+		await(own, patience, func() bool { return f.reach() != "" })
+	}
+	if !f.kind.oneShot {
+		_ = sleep.For(own, time.Duration(f.step.For)) // The fault is healed either way.
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return in.heal(ctx)
 }
 
 // heal ends the active fault, if there is one, and waits until all members serve clients.

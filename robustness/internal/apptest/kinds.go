@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"quoin.dev/quoin/robustness/internal/clientcheck"
 )
 
 // Kind is a type of fault.
@@ -16,9 +18,11 @@ type Kind struct {
 
 	// inject returns when the fault has taken effect.
 	inject func(*injection, context.Context) error
-	// hold is the least time for which the schedule then keeps it. It heals a fault without one at once.
+	// hold is the least time for which the lab then keeps it. It heals a fault without one at once.
 	hold time.Duration
-	// needsWrites makes the schedule skip the fault unless clients write.
+	// targets returns what the fault can hit in a routine, or why it does not apply. Without it, the fault applies to any service.
+	targets func(clientcheck.Routine) (aims []aim, whyNot string)
+	// needsWrites makes the schedule of a test skip the fault unless clients write.
 	needsWrites bool
 	// oneShot means that the fault ends once it has reached a client, and that the next one may replace it.
 	oneShot bool
@@ -26,7 +30,7 @@ type Kind struct {
 	quick, slow bool
 	// stops means that its targets refuse connections for a while.
 	stops bool
-	// long means that it lasts up to twice its hold.
+	// long means that it outlasts the backoff and the patience of many clients.
 	long bool
 }
 
@@ -36,6 +40,7 @@ const (
 	outage         = "outage"
 	startupOutage  = "startup-outage"
 	isolatedMember = "isolated-member"
+	lostRequest    = "lost-request"
 	lostLease      = "lost-lease"
 	restore        = "restore"
 	silent         = "silent-connection"
@@ -56,21 +61,23 @@ func Kinds() []Kind {
 		{Name: isolatedMember, What: "the client's member is cut off from the others", Demand: "not trust a quiet watch",
 			inject: (*injection).isolateMember, hold: 9 * time.Second, quick: true},
 		{Name: compactedWatch, What: "history is compacted while watchers are disconnected", Demand: "list again, and watch from there",
-			inject: (*injection).compactWatches, hold: 2 * time.Second},
-		{Name: "lost-response", What: "a write commits, and its response is lost", Demand: "not apply the write twice",
-			inject: (*injection).loseResponse, hold: time.Second, needsWrites: true, oneShot: true},
+			inject: (*injection).compactWatches, hold: 2 * time.Second, targets: watchesOf},
+		{Name: "lost-response", What: "a request is executed, and its response is lost", Demand: "not apply the write twice",
+			inject: (*injection).loseResponse, hold: time.Second, targets: requestsOf, needsWrites: true, oneShot: true},
+		{Name: lostRequest, What: "a delete is lost before it reaches a member (default only with --for)", Demand: "delete again, or cope with the key",
+			inject: (*injection).loseDelete, hold: time.Second, targets: deletesOf, needsWrites: true, oneShot: true},
 		{Name: lostLease, What: "a lease expires while its holder is cut off", Demand: "stop acting as the leader, and register again",
-			inject: (*injection).expireLease, hold: 3 * time.Second, slow: true},
+			inject: (*injection).expireLease, hold: 3 * time.Second, targets: leasesOf, slow: true},
 		{Name: "nospace", What: "a NOSPACE alarm rejects writes", Demand: "report the error, and recover",
-			inject: (*injection).raiseNoSpace, hold: 2 * time.Second, needsWrites: true},
+			inject: (*injection).raiseNoSpace, hold: 2 * time.Second, targets: putsOf, needsWrites: true},
 		{Name: restore, What: "the cluster is restored from an older snapshot (only on request)", Demand: "cope with a revision that goes back",
-			inject: (*injection).restore, hold: 3 * time.Second, needsWrites: true, oneShot: true, slow: true, stops: true},
+			inject: (*injection).restore, hold: 3 * time.Second, targets: putsOf, needsWrites: true, oneShot: true, slow: true, stops: true},
 		{Name: expiredToken, What: "the client's tokens expire (needs --auth)", Demand: "authenticate again, also for its streams",
-			inject: (*injection).expireTokens, hold: time.Second, oneShot: true},
-		{Name: outage, What: "all members are down for 30 to 60 s (default only with --for)", Demand: "back off, and never give up",
-			inject: (*injection).stopAll, hold: 30 * time.Second, stops: true, long: true},
+			inject: (*injection).expireTokens, hold: time.Second, targets: anyRequestOf, oneShot: true},
+		{Name: outage, What: "all members are down for about 50 s (default only with --for)", Demand: "back off, and never give up",
+			inject: (*injection).stopAll, hold: outageTime, slow: true, stops: true, long: true},
 		{Name: startupOutage, What: "the service starts during an outage (needs --for; only on request)", Demand: "retry its startup, or exit",
-			inject: (*injection).restartInOutage, hold: 30 * time.Second, stops: true, long: true},
+			inject: (*injection).restartInOutage, hold: outageTime, slow: true, stops: true, long: true},
 	}
 }
 
@@ -99,7 +106,7 @@ func Select(names []string, o Options) ([]Kind, error) {
 			return nil, err
 		}
 	}
-	optional := map[string]bool{restore: true, startupOutage: true, outage: o.For == 0, expiredToken: o.User == nil}
+	optional := map[string]bool{restore: true, startupOutage: true, outage: o.For == 0, lostRequest: o.For == 0, expiredToken: o.User == nil}
 	return slices.DeleteFunc(Kinds(), func(k Kind) bool {
 		return !slices.Contains(names, k.Name) && (optional[k.Name] || !slices.Contains(names, "default"))
 	}), nil

@@ -13,14 +13,16 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 
 	"quoin.dev/pkg/sleep"
+	"quoin.dev/quoin/robustness/internal/clientcheck"
 	"quoin.dev/quoin/robustness/internal/relay"
 )
 
 const (
-	// maxTTLSeconds bounds the wait for an expiry. The lab never revokes a lease instead, because a correct holder may rely on its TTL.
-	maxTTLSeconds = 120
-	// maxCandidates bounds the leases that are compared, and maxLeasesPerRound those that a service loses in one round.
-	maxCandidates, maxLeasesPerRound = 100, 5
+	// maxTTL bounds the wait for an expiry, unless Options.For is longer. The lab never revokes a lease instead, because a correct holder
+	// may rely on its TTL.
+	maxTTL = 2 * time.Minute
+	// maxCandidates bounds the leases that are compared.
+	maxCandidates = 100
 )
 
 // lease is a candidate for expiry.
@@ -31,14 +33,18 @@ type lease struct {
 }
 
 func (f *injection) expireLease(ctx context.Context) error {
-	var leases []lease
-	if !f.waitFor(ctx, func() bool { leases = f.heldLeases(ctx); return len(leases) > 0 }) {
-		if f.prefix != "" {
-			return unmet(fmt.Sprintf("no key that starts with %q has a lease with a TTL of at most %d s", f.prefix, maxTTLSeconds))
-		}
-		return unmet(fmt.Sprintf("no client renews a lease with a TTL of at most %d s", maxTTLSeconds))
+	if f.aim.lease.Rewritten {
+		return f.expireKey(ctx, f.aim.lease.Key)
 	}
-	l := f.nextLease(leases)
+	var leases []lease
+	if !await(ctx, f.patience, func() bool { leases = f.heldLeases(ctx); return len(leases) > 0 }) {
+		if f.prefix != "" {
+			return unmet(fmt.Sprintf("no key that starts with %q has a lease with a TTL of at most %d s", f.prefix, f.maxTTLSeconds()))
+		}
+		return unmet(fmt.Sprintf("no client renews a lease with a TTL of at most %d s", f.maxTTLSeconds()))
+	}
+	// The oldest key is the holder's in an election or a lock.
+	l := slices.MinFunc(leases, func(a, b lease) int { return cmp.Compare(a.created, b.created) })
 	detail := fmt.Sprintf("cutting off the holder of lease %x for its TTL of %d s", l.ID, l.GrantedTTL)
 	if l.key != nil {
 		detail += fmt.Sprintf(" (key %.80q)", l.key)
@@ -64,20 +70,32 @@ func (f *injection) expireLease(ctx context.Context) error {
 	return nil
 }
 
-// nextLease picks one of the leases with the oldest keys. A key that is lost comes back as the newest, so the others get a later round.
-// A test meets only the very oldest, which is the holder's in an election or a lock. A service meets each waiter first, while it still waits.
-func (f *injection) nextLease(leases []lease) lease {
-	slices.SortStableFunc(leases, func(a, b lease) int { return cmp.Compare(a.created, b.created) })
-	if !f.learns || !f.scheduled() {
-		return leases[0]
+func (f *injection) maxTTLSeconds() int64 { return int64(max(maxTTL, f.patience) / time.Second) }
+
+// expireKey stalls the puts with which a service keeps a key alive, until the key has expired.
+func (f *injection) expireKey(ctx context.Context, key string) error {
+	f.begin(fmt.Sprintf("cutting off the writer of %.80q until its lease expires", key), f.affected)
+	f.net.Set(relay.Rules{Stall: func(x relay.Exchange) bool { return clientcheck.PutOf(key).AskedIn(x.Request) }})
+	expired := await(ctx, max(maxTTL, f.patience), func() bool {
+		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		defer cancel()
+		r, err := f.members[0].Range(ctx, &pb.RangeRequest{Key: []byte(key), CountOnly: true})
+		return err == nil && r.Count == 0
+	})
+	if !expired {
+		return fmt.Errorf("%.80q did not expire within %d s: set --for to more than its TTL", key, f.maxTTLSeconds())
 	}
-	f.leasesLeft = min(cmp.Or(f.leasesLeft, maxLeasesPerRound), len(leases)) - 1
-	return leases[f.leasesLeft]
+	f.prove("%.80q has expired", key)
+	return nil
 }
 
 // heldLeases returns the leases that clients renew. On demand, a lease that has not been renewed yet may do.
 func (f *injection) heldLeases(ctx context.Context) []lease {
 	renewed := f.net.Renewed()
+	aimed := f.aim.lease.ID != 0
+	if aimed {
+		renewed = []int64{f.aim.lease.ID}
+	}
 	if len(renewed) == 0 && f.scheduled() {
 		return nil
 	}
@@ -99,11 +117,11 @@ func (f *injection) heldLeases(ctx context.Context) []lease {
 	var leases []lease
 	for _, id := range held[:min(len(held), maxCandidates)] {
 		r, err := m.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: id, Keys: true})
-		if err != nil || r.TTL < 0 || r.GrantedTTL > maxTTLSeconds {
+		if err != nil || r.TTL < 0 || r.GrantedTTL > f.maxTTLSeconds() {
 			continue
 		}
 		r.Keys = slices.DeleteFunc(r.Keys, func(key []byte) bool { return !bytes.HasPrefix(key, []byte(f.prefix)) })
-		abandoned := r.TTL < r.GrantedTTL/2 // Clients renew after a third of the TTL.
+		abandoned := !aimed && r.TTL < r.GrantedTTL/2 // Clients renew after a third of the TTL.
 		if abandoned && f.scheduled() || len(r.Keys) == 0 && f.prefix != "" {
 			continue
 		}

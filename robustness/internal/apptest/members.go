@@ -83,6 +83,10 @@ func (f *injection) restartAll(ctx context.Context) error {
 // are refused, they show how fast a client retries.
 const closingTime = 3 * time.Second
 
+// outageTime precedes closingTime. Together they end well between two of gRPC's attempts to reconnect, at about 43 s and 70 s. So neither
+// the verdict nor its time depends on chance.
+const outageTime = 47 * time.Second
+
 func (f *injection) stopAll(context.Context) error {
 	f.begin("killing all members", func() string { // The relays do not see whom they refuse.
 		if f.net.Traffic(relay.All).Requests == 0 {
@@ -100,7 +104,7 @@ func (f *injection) stopAll(context.Context) error {
 	return nil
 }
 
-const errNoService = unmet(startupOutage + " restarts a service, so it needs --for, a command and the schedule")
+const errNoService = unmet(startupOutage + " restarts a service, so it needs --for and a command, and cannot be injected on demand")
 
 func (f *injection) restartInOutage(ctx context.Context) error {
 	if !f.scheduled() {

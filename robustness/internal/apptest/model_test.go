@@ -38,20 +38,22 @@ type model struct {
 
 type modelLease struct {
 	ttl, deadline time.Duration
-	renewed       bool
 }
 
 // modelFault is the effect of the active fault.
 type modelFault struct {
-	down, noQuorum, noWatches, noSpace, dropsResponse bool
+	down, noQuorum, noWatches, noSpace bool
+	// drops has the requests whose next response is lost.
+	drops []clientcheck.Request
 	// silent means that new connections are dead too.
 	silent bool
-	// lease is the one whose renewals stall.
+	// lease is the one whose renewals stall, and key the one whose puts do.
 	lease int64
+	key   string
 }
 
 type modelConn struct {
-	id             int
+	id, client     int
 	silent, closed bool
 	streams        map[uint32]*modelStream
 }
@@ -92,14 +94,14 @@ func (m *model) announce() {
 
 func (m *model) emit(n *modelConn, e relay.Event) {
 	if !n.closed {
-		e.Conn, e.Member = n.id, "m0"
+		e.Conn, e.Client, e.Member = n.id, n.client, "m0"
 		m.checker.Observe(e)
 	}
 }
 
-func (m *model) open() *modelConn {
+func (m *model) open(client int) *modelConn {
 	m.serial++
-	n := &modelConn{id: m.serial, streams: map[uint32]*modelStream{}}
+	n := &modelConn{id: m.serial, client: client, streams: map[uint32]*modelStream{}}
 	m.conns[n] = true
 	m.emit(n, relay.Event{Kind: relay.Opened})
 	if m.fault.silent {
@@ -222,7 +224,7 @@ func (m *model) apply(request proto.Message) (proto.Message, error) {
 		return &pb.PutResponse{Header: m.header()}, err
 	case *pb.TxnRequest:
 		c, kv := r.Compare[0], m.keys[string(r.Compare[0].Key)]
-		if c.Target == pb.Compare_MOD && kv.GetModRevision() != c.GetModRevision() || c.Target == pb.Compare_CREATE && kv != nil {
+		if c.Target == pb.Compare_MOD && kv.GetModRevision() != c.GetModRevision() || c.Target == pb.Compare_CREATE && kv.GetCreateRevision() != c.GetCreateRevision() {
 			return &pb.TxnResponse{Header: m.header()}, nil
 		}
 		err := m.put(r.Success[0].GetRequestPut())
@@ -237,7 +239,7 @@ func (m *model) apply(request proto.Message) (proto.Message, error) {
 		if l == nil {
 			return &pb.LeaseKeepAliveResponse{ID: r.ID}, nil
 		}
-		l.deadline, l.renewed = sinceEpoch()+l.ttl, true
+		l.deadline = sinceEpoch() + l.ttl
 		return &pb.LeaseKeepAliveResponse{ID: r.ID, TTL: int64(l.ttl / time.Second)}, nil
 	case *pb.LeaseRevokeRequest:
 		m.revoke(r.ID)

@@ -12,6 +12,7 @@ import (
 	pb "quoin.dev/api/etcdserverpb"
 	"quoin.dev/api/mvccpb"
 
+	"quoin.dev/quoin/robustness/internal/clientcheck"
 	"quoin.dev/quoin/robustness/internal/relay"
 )
 
@@ -23,7 +24,8 @@ const (
 // modelClient has one connection to a model, and makes one call at a time.
 type modelClient struct {
 	*model
-	ctx context.Context // of the process
+	ctx      context.Context // of the process
+	instance int
 	// timeout bounds a request, and keepalive the time for which a watch stays on a dead connection.
 	timeout, keepalive time.Duration
 	// perCall closes the connection after each call, and stubborn keeps it even after a timeout.
@@ -39,7 +41,7 @@ func (c *modelClient) begin(request proto.Message) error {
 		return errUnavailable
 	}
 	if c.conn == nil || c.conn.closed {
-		c.conn = c.open()
+		c.conn = c.open(c.instance)
 	}
 	c.call++
 	method := methodOf(request)
@@ -83,7 +85,8 @@ func (c *modelClient) abandon() {
 
 func (c *modelClient) stalls(request proto.Message) bool {
 	renewal, _ := request.(*pb.LeaseKeepAliveRequest)
-	return c.conn.silent || c.fault.noQuorum || renewal != nil && renewal.ID == c.fault.lease
+	cutOff := renewal != nil && renewal.ID == c.fault.lease || c.fault.key != "" && clientcheck.PutOf(c.fault.key).AskedIn(request)
+	return c.conn.silent || c.fault.noQuorum || cutOff
 }
 
 func (c *modelClient) do(request proto.Message) (proto.Message, error) {
@@ -100,13 +103,13 @@ func (c *modelClient) do(request proto.Message) (proto.Message, error) {
 			return nil, err
 		}
 	}
-	before := c.revision
 	response, err := c.apply(request)
+	dropped := slices.IndexFunc(c.fault.drops, func(r clientcheck.Request) bool { return err == nil && r.DoneIn(request, response) })
 	switch {
 	case err != nil:
 		c.send(relay.Event{Kind: relay.Ended, Error: err.Error()})
-	case c.fault.dropsResponse && isWrite(request) && c.revision > before:
-		c.fault.dropsResponse = false
+	case dropped >= 0:
+		c.fault.drops = slices.Delete(c.fault.drops, dropped, dropped+1)
 		c.send(relay.Event{Kind: relay.Dropped, Message: response})
 		c.reset(func(n *modelConn) bool { return n == c.conn })
 		return nil, errUnavailable
@@ -141,7 +144,11 @@ func (c *modelClient) set(key, value string, lease int64) error {
 
 // setIf puts the key of a comparison.
 func (c *modelClient) setIf(condition *pb.Compare, lease int64) (*pb.TxnResponse, error) {
-	put := &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: condition.Key, Lease: lease}}
+	return c.setKeyIf(string(condition.Key), condition, lease)
+}
+
+func (c *modelClient) setKeyIf(key string, condition *pb.Compare, lease int64) (*pb.TxnResponse, error) {
+	put := &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(key), Lease: lease}}
 	response, err := c.do(&pb.TxnRequest{Compare: []*pb.Compare{condition}, Success: []*pb.RequestOp{{Request: put}}})
 	txn, _ := response.(*pb.TxnResponse)
 	return txn, err

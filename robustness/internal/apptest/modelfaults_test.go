@@ -2,46 +2,47 @@ package apptest
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
 	pb "quoin.dev/api/etcdserverpb"
 
-	"quoin.dev/pkg/sleep"
 	"quoin.dev/quoin/internal/launch"
 )
 
-// kinds returns the default faults of a service, with their effects on the model in place of those on real members.
-func (m *model) kinds() []Kind {
+// modelKinds returns the default faults of a service, with their effects on the model of their stage in place of those on real members.
+func modelKinds() []Kind {
 	kinds, _ := Select([]string{"default"}, Options{For: time.Minute})
 	for i, k := range kinds {
-		kinds[i].needsWrites, kinds[i].long = false, false // those ask the relays and the members
-		kinds[i].inject = func(f *injection, ctx context.Context) error { return m.inject(ctx, f, k) }
+		kinds[i].long = false // that asks the members
+		kinds[i].inject = func(f *injection, ctx context.Context) error { return ctx.Value(modelKey{}).(*model).inject(ctx, f, k) }
 	}
 	return kinds
 }
 
+// modelKey finds the model in the context of a stage.
+type modelKey struct{}
+
 func (m *model) inject(ctx context.Context, f *injection, k Kind) error {
 	all, watching := func(*modelConn) bool { return true }, func(n *modelConn) bool { return len(n.streams) > 0 }
-	var target lease
-	var precondition error
-	m.locked(func() {
-		m.hits = 0
-		watched := false
-		for n := range m.conns {
-			watched = watched || watching(n)
+	holds := func(condition func() bool) func() bool {
+		return func() (ok bool) {
+			m.locked(func() { ok = condition() })
+			return ok
 		}
-		if held := m.held(); k.Name == lostLease && len(held) > 0 {
-			target = f.nextLease(held)
-		} else if k.Name == lostLease || k.Name == compactedWatch && !watched {
-			precondition = unmet("the service has none")
-		}
-	})
-	if precondition != nil {
-		return precondition
 	}
+	watched := holds(func() bool { return slices.ContainsFunc(slices.Collect(maps.Keys(m.conns)), watching) })
+	if k.Name == compactedWatch && !await(ctx, f.patience, watched) {
+		return unmet("no client has a watch")
+	}
+	m.locked(func() { m.hits = 0 })
 	f.begin("in the model", func() (reach string) {
-		m.locked(func() { reach = reached(count(m.hits, "call")) })
+		m.locked(func() {
+			if len(m.fault.drops) == 0 {
+				reach = reached(count(m.hits, "call"))
+			}
+		})
 		return reach
 	}, &member{Member: &launch.Member{Name: "m0"}})
 	set := func(fault modelFault, effect func()) {
@@ -72,12 +73,18 @@ func (m *model) inject(ctx context.Context, f *injection, k Kind) error {
 		f.rewriteWatched(ctx, lab)
 		f.undo = func(context.Context) error { set(modelFault{}, m.compact); return nil }
 	case "lost-response":
-		set(modelFault{dropsResponse: true}, func() {})
+		set(modelFault{drops: slices.Clone(f.aim.requests)}, func() {})
 	case "nospace":
 		set(modelFault{noSpace: true}, func() {})
 	case lostLease:
-		set(modelFault{lease: target.ID}, func() {})
-		_ = sleep.For(ctx, time.Duration(target.GrantedTTL+1)*time.Second)
+		target := f.aim.lease
+		if target.Rewritten {
+			set(modelFault{key: target.Key}, func() {})
+			await(ctx, f.patience, holds(func() bool { return m.keys[target.Key] == nil }))
+		} else {
+			set(modelFault{lease: target.ID}, func() {})
+			await(ctx, f.patience, holds(func() bool { return m.leases[target.ID] == nil }))
+		}
 	}
 	f.prove("it is active")
 	return nil
@@ -88,15 +95,4 @@ func (m *model) compact() {
 		_ = m.put(&pb.PutRequest{Key: []byte(labKey)}) // it has no lease
 	}
 	m.compacted = m.revision
-}
-
-// held is injection.heldLeases.
-func (m *model) held() (leases []lease) {
-	for _, kv := range m.list(&pb.RangeRequest{RangeEnd: []byte{0}}).Kvs {
-		l := m.leases[kv.Lease]
-		if l != nil && l.renewed && l.deadline-sinceEpoch() >= l.ttl/2 && !slices.ContainsFunc(leases, func(other lease) bool { return other.ID == kv.Lease }) {
-			leases = append(leases, lease{&pb.LeaseTimeToLiveResponse{ID: kv.Lease, GrantedTTL: int64(l.ttl / time.Second)}, kv.Key, kv.CreateRevision})
-		}
-	}
-	return leases
 }

@@ -71,6 +71,7 @@ var correctServices = map[string]string{
 	"election": `"$SERVICES" election & python3 "$COUNTER" --fixed --seconds=inf`,
 	"naming":   `"$SERVICES" naming & samples -fixed -for=0 config & samples -fixed -for=0 journal`,
 	"cache":    `"$SERVICES" cache & samples -fixed -for=0 leader`,
+	"fenced":   `samples -fixed -for=0 scheduler`,
 	"minutely": `"$SERVICES" minutely`,
 	"startup":  `"$SERVICES" startup`,
 }
@@ -110,8 +111,11 @@ func testServices(t *testing.T, server string, seeds int) {
 					t.Skip("python3-" + name + " is not installed")
 				}
 				times := []string{"--for=3m", "--timeout=10m"}
-				if name == "minutely" {
-					times = []string{"--for=15m", "--learn=4m", "--recovery=3m", "--timeout=30m"}
+				switch name {
+				case "minutely":
+					times = []string{"--for=15m", "--learn=2m", "--recovery=3m", "--timeout=30m", "--jobs=4"}
+				case "scheduler", "fenced":
+					times = append(times, "--instances=2")
 				}
 				l := newLab(t, append(times, "--server="+server, fmt.Sprint("--seed=", seed), fmt.Sprint("--auth=", seed%2 == 0),
 					"sh", "-c", `exec >>"$OUTPUT" 2>&1; `+script)...)
@@ -127,6 +131,7 @@ func testServices(t *testing.T, server string, seeds int) {
 			run(name, script, 0, "PASSED")
 		}
 		if seed <= max(2, seeds/2) {
+			run("scheduler", `samples -for=0 scheduler`, 1, "(split-brain of instance 1, after ")
 			run("register", `"$GOKIT" register`, 1, "(lost-registration, after ")
 			run("follow", `"$GOKIT" follow`, 1, "(dead-watch, after ")
 			run("etcd3gw", `/usr/bin/python3 "$WATCHER"`, 1, "(dead-watch, after ")

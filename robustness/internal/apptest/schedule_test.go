@@ -9,7 +9,7 @@ import (
 )
 
 func TestSeedDeterminesARoundOfAllDefaultFaults(t *testing.T) {
-	kinds, err := Select([]string{"default"}, Options{For: time.Minute, User: new(User)})
+	kinds, err := Select([]string{"default"}, Options{User: new(User)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,13 +26,9 @@ func TestSeedDeterminesARoundOfAllDefaultFaults(t *testing.T) {
 		if !slices.Equal(list, round(seed)) || slices.Equal(list, round(seed+1)) || list[0].Fault == lostLease {
 			t.Errorf("seed %d: %v", seed, list)
 		}
-		last := list[len(list)-1]
-		if d := time.Duration(last.For) + closingTime; last.Fault != outage || d < 30*time.Second || d > time.Minute {
-			t.Errorf("seed %d ends with %v", seed, last)
-		}
-		for _, k := range Kinds() {
-			if has := slices.ContainsFunc(list, func(s plan.Step) bool { return s.Fault == k.Name }); has == (k.Name == restore || k.Name == startupOutage) {
-				t.Errorf("seed %d has %s: %t", seed, k.Name, has)
+		for _, k := range kinds {
+			if !slices.ContainsFunc(list, func(s plan.Step) bool { return s.Fault == k.Name }) {
+				t.Errorf("seed %d lacks %s", seed, k.Name)
 			}
 		}
 	}

@@ -2,87 +2,106 @@ package apptest
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"quoin.dev/pkg/sleep"
-	"quoin.dev/quoin/robustness/history"
 )
 
-const (
-	restartDelay = time.Second
-	// minStartup is the least time for which a service may compile or start before its first successful request.
-	minStartup = 30 * time.Second
-	// minLearn lets a request be repeated a few times, and maxLearn lets a lease with a TTL of a minute be renewed.
-	minLearn, maxLearn = 5 * time.Second, 30 * time.Second
-	// checkInterval is the time between two evaluations of the findings.
-	checkInterval = time.Second / 2
-	// quietTime is how long nothing must be left to recover before the run ends early.
-	quietTime = 5 * time.Second
-	// crashLoopExits is the number of exits on a healthy cluster that make a crash loop.
-	crashLoopExits = 3
-)
+const restartDelay = time.Second
 
-// DefaultLearn returns Options.Learn for a duration of Options.For.
-func DefaultLearn(duration time.Duration) time.Duration {
-	return min(max(duration/6, minLearn), maxLearn, duration/2)
-}
-
-// service keeps the command running, as a service manager would.
+// service keeps the instances on a stage running, as a service manager would.
 type service struct {
-	in *injector
+	*stage
+	// running ends with the stage, or when an instance exits before the first fault.
+	running context.Context
+	end     context.CancelCauseFunc
+	loops   sync.WaitGroup
 
 	mu sync.Mutex // guards the fields below
-	// stopped means that the run has finished, and restarting that the lab is ending the current process.
-	stopped, restarting bool
-	exits               []exit
+	// stopped means that the trial has finished, and restarting that the lab is ending the current process of an instance.
+	stopped    bool
+	restarting map[int]bool
+	exits      []exit
 }
 
-// supervise runs the command until stop is called, or until it exits before the first fault.
-func (s *service) supervise(ctx context.Context) error {
-	for {
-		started := time.Now()
-		status, err := s.in.supervisor.Run()
-		if err != nil || ctx.Err() != nil || !s.exited(exit{status, started, time.Now()}) || sleep.For(ctx, restartDelay) != nil {
-			return err
-		}
+// earlyExit is the cause of service.running if an instance has exited before the first fault.
+type earlyExit struct{ exit }
+
+func (e earlyExit) Error() string { return "the command " + e.exit.String() }
+
+func newService(st *stage) *service {
+	s := &service{stage: st, restarting: map[int]bool{}}
+	s.running, s.end = context.WithCancelCause(st.ctx)
+	st.restartService = s.restart
+	st.onClose(s.stop)
+	return s
+}
+
+// launch runs an instance until the stage is closed. A service that runs elsewhere has none.
+func (s *service) launch(instance int) {
+	if instance >= len(s.instances) {
+		return
 	}
+	s.loops.Go(func() {
+		for {
+			started := time.Now()
+			status, err := s.instances[instance].Run()
+			if err != nil {
+				s.end(err)
+			}
+			if s.running.Err() != nil || !s.exited(instance, exit{status, started, time.Now()}) || sleep.For(s.running, restartDelay) != nil {
+				return
+			}
+		}
+	})
 }
 
 // exited handles the end of a process, and reports whether another one follows.
-func (s *service) exited(e exit) bool {
+func (s *service) exited(instance int, e exit) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.stopped || s.restarting {
-		s.restarting = false
+	if s.stopped || s.restarting[instance] {
+		s.restarting[instance] = false
 		return !s.stopped
 	}
-	s.exits = append(s.exits, e)
-	if !s.in.injected.Load() {
+	if !s.injected.Load() {
+		s.end(earlyExit{e})
 		return false
 	}
-	s.in.checker.Exited(e.String())
-	s.in.timeline.note("the command %s; restarting it, as a supervisor would", e)
+	s.exits = append(s.exits, e)
+	s.checker.Exited(instance, e.String())
+	subject := "the command"
+	if len(s.instances) > 1 {
+		subject = fmt.Sprint("instance ", instance+1)
+	}
+	s.timeline.note("%s %s; restarting it, as a supervisor would", subject, e)
 	return true
 }
 
-// restart replaces the process. The new one must bring back the watches and registrations of the old.
+// restart replaces the processes. The new ones must bring back the watches and registrations of the old.
 func (s *service) restart() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.restarting = true
-	s.in.supervisor.End()
-	s.in.checker.Restarted()
+	for i, instance := range s.instances {
+		s.restarting[i] = true
+		instance.End()
+	}
+	s.checker.Restarted()
 }
 
-func (s *service) stop() {
+func (s *service) stop() error {
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.stopped = true
-	s.in.supervisor.Stop()
+	s.mu.Unlock()
+	s.end(nil)
+	for _, instance := range s.instances {
+		instance.Stop()
+	}
+	s.loops.Wait()
+	return nil
 }
 
 func (s *service) exitsSince(t time.Time) []exit {
@@ -107,126 +126,4 @@ func (s *service) unstable(healed time.Time) *exit {
 		return nil
 	}
 	return &last
-}
-
-// settle waits while a finding would fail the run. A further fault could hide it, or get the blame.
-func (s *service) settle(ctx context.Context) {
-	for announced := false; ; announced = true {
-		open := slices.DeleteFunc(s.in.checker.Unrecovered(), func(f history.ClientFinding) bool { return !f.Fails })
-		if len(open) == 0 {
-			return
-		}
-		if !announced {
-			s.in.timeline.note("the next fault waits for a recovery from %s", describeOpen(open))
-		}
-		if sleep.For(ctx, checkInterval) != nil {
-			return
-		}
-		s.in.extension.Add(int64(checkInterval))
-	}
-}
-
-// awaitFaults returns when t.For has passed, or when the service has failed for certain. The extension is at most t.Recovery.
-func (t *Test) awaitFaults(ctx context.Context, s *service) {
-	for began := time.Now(); time.Since(began) < t.For+min(time.Duration(s.in.extension.Load()), t.Recovery); {
-		if s.in.checker.Failed(t.Recovery) || sleep.For(ctx, checkInterval) != nil {
-			return
-		}
-	}
-}
-
-// runService injects faults for t.For, allows time to recover, and stops the command.
-func (t *Test) runService(ctx context.Context, c *control, serve func(context.Context)) (o outcome, err error) {
-	in := c.injector
-	s := &service{in: in}
-	in.restartService = s.restart
-	running, cancel := context.WithCancel(ctx)
-	defer cancel()
-	due, endFaults := context.WithCancel(running)
-	defer endFaults()
-	faults := t.schedule(t.Learn)
-	faults.settle = s.settle
-	scheduled := c.startSchedule(running, due, faults)
-	serve(running)
-	supervised := make(chan error, 1)
-	if len(t.Command) == 0 {
-		supervised <- nil
-	} else {
-		go func() { supervised <- s.supervise(running); cancel() }()
-	}
-
-	if await(running, max(t.For, minStartup), in.checker.Started) {
-		t.awaitFaults(running, s)
-	}
-	endFaults()
-	scheduled()
-	if c.close(); running.Err() == nil && in.heal(running) == nil && in.injected.Load() {
-		healed := in.timeline.started.Add(in.faults[len(in.faults)-1].Healed)
-		if o.unproven = !t.awaitRecovery(running, s, healed); o.unproven && len(s.exitsSince(healed)) >= crashLoopExits {
-			o.crashLoop = s.unstable(healed)
-		}
-	}
-	o.service, o.findings, o.lanes = true, in.checker.Findings(t.Recovery/2), in.checker.Lanes()
-	o.unproven, o.spoiled = o.unproven || in.checker.Idle(), in.checker.Spoiled()
-	completed := running.Err() == nil
-	s.stop()
-	if completed {
-		if len(t.Command) > 0 {
-			in.timeline.note("stopping the command")
-		}
-		cancel()
-		<-supervised
-		return o, nil
-	}
-	if in.active != nil {
-		in.finish("active until the run ended", false)
-	}
-	if err := errors.Join(<-supervised, ctx.Err()); err != nil {
-		return o, err
-	}
-	o.exit = &s.exitsSince(time.Time{})[0]
-	return o, nil
-}
-
-// awaitRecovery reports whether the routine runs again, before the service has failed for certain or t.Recovery has passed. It watches for
-// at least as long after the last fault as it has learned before the first, since a service may resume only briefly.
-func (t *Test) awaitRecovery(ctx context.Context, s *service, lastFault time.Time) bool {
-	in, healed := s.in, time.Now()
-	if in.checker.Failed(t.Recovery) {
-		return false
-	}
-	in.timeline.note("no more faults; the command has up to %s to recover", t.Recovery)
-	var announced string
-	for quiet, limit := healed, max(t.Recovery, t.Learn)+quietTime; time.Since(healed) < limit && !in.checker.Failed(t.Recovery); {
-		// A warning is not worth the full wait.
-		open := slices.DeleteFunc(in.checker.Unrecovered(), func(f history.ClientFinding) bool {
-			return !f.Fails && min(time.Since(healed), time.Since(in.timeline.started)-f.At) > t.Recovery/2
-		})
-		for _, f := range open { // A long lease may expire late, and its holder still needs the time to react.
-			limit = max(limit, min(in.timeline.started.Add(f.At).Sub(healed)+t.Recovery*2/3, 2*t.Recovery))
-		}
-		undecided := in.checker.Undecided()
-		if undecided {
-			limit = max(limit, min(time.Since(healed)+2*quietTime, 2*t.Recovery))
-		}
-		if len(open) > 0 || undecided || in.checker.Idle() || s.unstable(healed) != nil {
-			quiet = time.Now()
-		}
-		if text := describeOpen(open); text != "" && text != announced {
-			announced = text
-			in.timeline.note("not recovered yet: %s", text)
-		}
-		if time.Since(quiet) >= quietTime && time.Since(lastFault) >= t.Learn || sleep.For(ctx, checkInterval) != nil {
-			return true
-		}
-	}
-	return false
-}
-
-func describeOpen(findings []history.ClientFinding) string {
-	var list []string
-	for _, f := range findings {
-		list = append(list, strings.TrimSpace(f.Name+" "+f.Key))
-	}
-	return strings.Join(list, ", ")
 }

@@ -1,9 +1,13 @@
 package apptest_test
 
 import (
+	"bufio"
 	"bytes"
+	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -28,7 +32,8 @@ func TestServiceFailsWithAFinding(t *testing.T) {
 	service(t, "quoinctl watch --rev=1 --prefix services/; sleep 600", "--recovery=6s", "--auth", "--out="+out).
 		expect(1, `FAILED: the watch on "services/" was canceled by a compaction`, "(dead-watch, after compacted-watch at", " --auth --calm")
 	for name, want := range map[string]string{
-		report.PageName: `<span class="lost"`, report.SummaryName: `"dead-watch"`, "../" + report.JUnitName: "list the keys again",
+		"compacted-watch/" + report.PageName: `<span class="lost"`, "compacted-watch/m0.log": "quoin",
+		report.PageName: `href="./compacted-watch/report.html"`, report.SummaryName: `"dead-watch"`, "../" + report.JUnitName: "list the keys again",
 	} {
 		if !bytes.Contains(must(os.ReadFile(filepath.Join(out, "exec-1", name))), []byte(want)) {
 			t.Errorf("%s lacks %q", name, want)
@@ -91,15 +96,15 @@ func TestTheLabCausesTheEventThatAServiceMisses(t *testing.T) {
 		code int
 		text string
 	}{
-		"--for=2m":    {"quoinctl get k", 1, `The put of "k" at revision 3 was neither received nor read`}, // It ends early.
+		"--for=2m":    {"quoinctl get k", 1, `The put of "k" at revision 3 was neither received nor read`},
 		"--no-writes": {"true", 0, "(watch-gap"},
 	} {
 		t.Run(flag, func(t *testing.T) {
 			t.Parallel()
 			l := service(t, "quoinctl put k v; "+test.read+"; quoinctl watch --rev=3 k; quoinctl watch k", flag, "--learn=1s", "--recovery=6s")
 			l.expect(test.code, test.text)
-			if ended := !strings.Contains(l.output.String(), "no more faults"); ended != (test.code == 1) {
-				t.Errorf("the run ended early: %t", ended)
+			if strings.Contains(l.output.String(), "add --no-writes") {
+				t.Error("it advises --no-writes, although the service never received the lab's write")
 			}
 		})
 	}
@@ -120,6 +125,97 @@ func TestAServiceMustUseTheClusterAgain(t *testing.T) {
 			service(t, test.script, "--faults=lost-quorum", "--for=10s", "--recovery=6s").expect(test.code, test.text)
 		})
 	}
+}
+
+func TestEachTrialHasItsOwnClusterAndTheSeededKeys(t *testing.T) {
+	t.Parallel()
+	const text = `
+		mkdir "$ONCE" 2>/dev/null && quoinctl put routes/a seeded
+		test "$(quoinctl get routes/a --print-value-only)" = seeded && test -z "$(quoinctl get own)" && mkdir "$QUOIN_LAB_DIR/own" || exit 1
+		quoinctl put own v
+		echo "job $QUOIN_LAB_JOB"
+		while sleep 0.5; do quoinctl get routes/a >/dev/null; done`
+	service(t, text, "--faults=leader-change,lost-response", "--jobs=2", "--for=30s", "--learn=3s").
+		expect(0, "[leader-change] job 1", "[lost-response] job 2", `a read of "routes/a" was executed`, "no failure after leader-change, lost-response.")
+}
+
+func TestALostDeleteRevealsALeakedLock(t *testing.T) {
+	t.Parallel()
+	const text = `while sleep 0.3; do
+		if printf 'create("lock") = "0"\n\nput lock me\n\n\n' | quoinctl txn | grep -q SUCCESS; then
+			until quoinctl del lock >/dev/null; do test -n "$RETRIES" || break; done
+		fi
+	done`
+	flags := []string{"--faults=lost-request", "--for=30s", "--learn=4s"}
+	service(t, text, append(flags, "--recovery=8s")...).expect(1, `last wrote "lock"`, "after lost-request")
+	service(t, "RETRIES=yes; "+text, flags...).expect(0, "no failure after lost-request")
+}
+
+func TestCheck(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		check string
+		code  int
+		text  string
+	}{
+		"holds":   {`test "$QUOIN_LAB_FAULT $(quoinctl get k --print-value-only)" = "compacted-watch v" && test -e "$QUOIN_LAB_DIR/up"`, 0, "PASSED"},
+		"fails":   {"echo 2 of 3 jobs are done; false", 1, "Its last line was: 2 of 3 jobs are done\n(check, after compacted-watch"},
+		"hangs":   {"sleep 600", 1, "the check was still running after 10s"},
+		"missing": {"./missing", 3, "the shell cannot run --check"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			const text = `touch "$QUOIN_LAB_DIR/up"; quoinctl put k v; while :; do quoinctl watch other; done`
+			service(t, text, "--check="+test.check, "--recovery=10s").expect(test.code, test.text)
+		})
+	}
+}
+
+func TestTwoInstancesRevealASplitBrain(t *testing.T) {
+	t.Parallel()
+	for flag, test := range map[string]struct {
+		code int
+		text string
+	}{
+		"-fixed=false": {1, `but still wrote "scheduler/plan"`},
+		"-fixed":       {0, "no failure after lost-lease"},
+	} {
+		t.Run(flag, func(t *testing.T) {
+			t.Parallel()
+			service(t, "exec samples -for=0 "+flag+" scheduler", "--faults=lost-lease", "--instances=2", "--jobs=2", "--for=1m", "--recovery=20s").
+				expect(test.code, test.text)
+		})
+	}
+}
+
+func TestAnInstanceThatDiscoversTheMembersIsNotJudged(t *testing.T) {
+	t.Parallel()
+	const text = `ETCDCTL_ENDPOINTS=$(quoinctl member list | head -1 | cut -d' ' -f5 | tr -d ,) quoinctl get k; while :; do quoinctl watch k; done`
+	service(t, text, "--instances=2").expect(3, "cannot tell who sent what")
+}
+
+func TestMembersGiveNoMoreHelpThanEtcd(t *testing.T) {
+	t.Parallel()
+	for flag, enabled := range map[string]string{"--server-defaults=false": "0", "--server-defaults": "1"} {
+		script(t, `for gate in RedirectClients LeaderHandover HideLeaderChanges; do
+			curl -fsS $first/metrics | grep "^etcd_server_feature_enabled.*$gate.* `+enabled+`$"
+		done`, flag).expect(3, "exited with code 0")
+	}
+}
+
+func TestAnExternalServiceMeetsOneFaultAfterAnother(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, "--external", "--for=1m", "--learn=3s", "--calm=0", "--faults=compacted-watch,lost-response")
+	notes, toTest, err := os.Pipe()
+	must(0, err)
+	defer notes.Close()
+	defer toTest.Close()
+	l.Stderr = io.MultiWriter(l.Stderr, toTest)
+	must(0, l.Start())
+	endpoint := regexp.MustCompile(`http://[^,]+`).FindString(must(bufio.NewReader(notes).ReadString('\n')))
+	const poll = `while sleep 0.5; do "$0" get k --endpoints="$1"; done`
+	must(0, exec.CommandContext(t.Context(), "sh", "-c", poll, filepath.Join(filepath.Dir(l.Path), "quoinctl"), endpoint).Start())
+	l.expect(0, "no failure after lost-response.", "not tested: compacted-watch (it does not apply")
 }
 
 func TestTLS(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -22,6 +23,8 @@ const (
 type timeline struct {
 	started time.Time
 	stderr  io.Writer
+	// label tells apart the trials that run side by side, or is empty.
+	label string
 
 	mu            sync.Mutex // guards the fields below
 	notes, output excerpt
@@ -62,30 +65,50 @@ func (t *timeline) add(e *excerpt, source, text string) time.Duration {
 func (t *timeline) note(format string, args ...any) time.Duration {
 	text := fmt.Sprintf(format, args...)
 	at := t.add(&t.notes, history.SourceLab, text)
-	fmt.Fprintf(t.stderr, "[lab %5.1fs] %s\n", at.Seconds(), text)
+	fmt.Fprintf(t.stderr, "[%s %5.1fs] %s\n", cmp.Or(t.label, "lab"), at.Seconds(), text)
 	return at
 }
 
-// copy passes an output stream of the command on unchanged, and records its lines. It returns only errors of the writer.
-func (t *timeline) copy(to io.Writer, from io.Reader, source string) error {
-	var line []byte
-	for buffer := make([]byte, 64<<10); ; {
+// record is note for a line that only the report needs.
+func (t *timeline) record(format string, args ...any) time.Duration {
+	return t.add(&t.notes, history.SourceLab, fmt.Sprintf(format, args...))
+}
+
+// copy passes an output stream of a process on, and records its lines. It returns only errors of the writer. Each line gets the label and
+// the name of the process; without those, the output is unchanged.
+func (t *timeline) copy(to io.Writer, from io.Reader, source, name string) error {
+	var line, prefix []byte
+	if tag := strings.TrimSpace(t.label + " " + name); tag != "" {
+		prefix = []byte("[" + tag + "] ")
+	}
+	record := func() {
+		text := string(bytes.TrimRight(line, "\r\n"))
+		if name != "" {
+			text = "[" + name + "] " + text
+		}
+		t.add(&t.output, source, text)
+		line = line[:0]
+	}
+	for buffer, out := make([]byte, 64<<10), []byte(nil); ; out = out[:0] {
 		n, err := from.Read(buffer)
 		for part := range bytes.Lines(buffer[:n]) {
+			if len(line) == 0 {
+				out = append(out, prefix...)
+			}
+			out = append(out, part...)
 			line = append(line, part[:min(len(part), maxLineBytes-len(line))]...)
 			if part[len(part)-1] == '\n' {
-				t.add(&t.output, source, string(bytes.TrimRight(line, "\r\n")))
-				line = line[:0]
+				record()
 			}
 		}
 		if n > 0 {
-			if _, err := to.Write(buffer[:n]); err != nil {
+			if _, err := to.Write(out); err != nil {
 				return err
 			}
 		}
 		if err != nil {
 			if len(line) > 0 {
-				t.add(&t.output, source, string(line))
+				record()
 			}
 			return nil
 		}

@@ -19,20 +19,8 @@ import (
 // labKey is the only key that the lab creates.
 const labKey = "~quoin-lab"
 
-// loseResponse returns as soon as the relays wait for a write, because the caller may be the one that sends it.
-func (f *injection) loseResponse(context.Context) error {
-	f.begin("dropping the response to the next committed write", func() string {
-		if f.state().Proof == "" {
-			return ""
-		}
-		return reached("1 write")
-	})
-	f.net.Set(relay.Rules{DropResponse: func(write string) { f.prove("the %s committed, but its connection was reset", write) }})
-	return nil
-}
-
 func (f *injection) compactWatches(ctx context.Context) error {
-	if !f.waitFor(ctx, func() bool { return f.net.Traffic(relay.All).Watches > 0 }) {
+	if !await(ctx, f.patience, func() bool { return f.net.Traffic(relay.All).Watches > 0 }) {
 		return unmet("no client has a watch")
 	}
 	f.begin("disconnecting the watchers", f.affected)

@@ -25,6 +25,10 @@ type conn struct {
 	// lonePut is when its first request succeeded, if that was a put without a lease over gRPC. That is all that `etcdctl put` sends, and a
 	// loop of those must not prove that the application works. So it counts only while the connection stays open.
 	lonePut time.Duration
+	// onlyPut is that put, until another request follows.
+	onlyPut *pb.PutRequest
+	// json means that its latest call uses the gateway.
+	json bool
 }
 
 // call is an open request or stream.
@@ -54,9 +58,15 @@ func (o operation) String() string {
 
 func (k *call) stream() bool { return k.method == relay.Watch || k.method == relay.KeepAlive }
 
-// Observe reports an event of the relays.
+// Observe reports an event of the relays. It ignores a client that is not an instance.
 func (c *Checker) Observe(e relay.Event) {
 	defer c.lock()()
+	if e.Client < len(c.instances) {
+		c.instances[e.Client].observe(e)
+	}
+}
+
+func (c *instance) observe(e relay.Event) {
 	switch n := c.conns[e.Conn]; {
 	case e.Kind == relay.Opened:
 		c.conns[e.Conn] = &conn{member: e.Member, calls: map[uint32]*call{}}
@@ -69,17 +79,19 @@ func (c *Checker) Observe(e relay.Event) {
 		c.silenced(n)
 	case e.Kind == relay.Closed:
 		delete(c.conns, e.Conn)
+		c.noteSeed(n)
 		for _, k := range n.calls {
 			c.ended(k, e)
 		}
 	case e.Kind == relay.Began && !strings.HasPrefix(e.Method, "/grpc."): // gRPC's own health checks
+		n.json = e.JSON
 		n.calls[e.Call] = &call{operation: operation{method: e.Method}, conn: n, began: c.now, hasDeadline: e.HasDeadline, json: e.JSON}
 	case n.calls[e.Call] != nil:
 		c.observeCall(n.calls[e.Call], e)
 	}
 }
 
-func (c *Checker) observeCall(k *call, e relay.Event) {
+func (c *instance) observeCall(k *call, e relay.Event) {
 	switch e.Kind {
 	case relay.Request:
 		k.request = e.Message
@@ -94,10 +106,10 @@ func (c *Checker) observeCall(k *call, e relay.Event) {
 	}
 }
 
-func (c *Checker) sent(k *call, request proto.Message) {
+func (c *instance) sent(k *call, request proto.Message) {
 	put, _ := request.(*pb.PutRequest)
 	k.lone = put != nil && put.Lease == 0 && !k.json && !k.conn.used
-	k.conn.used = true
+	k.conn.used, k.conn.onlyPut = true, nil
 	switch r := request.(type) {
 	case *pb.WatchRequest:
 		c.watchRequest(k, r)
@@ -122,13 +134,14 @@ func (c *Checker) sent(k *call, request proto.Message) {
 	}
 }
 
-func (c *Checker) received(k *call, response proto.Message) {
+func (c *instance) received(k *call, response proto.Message) {
 	watch, _ := response.(*pb.WatchResponse)
 	renewal, _ := response.(*pb.LeaseKeepAliveResponse)
 	switch {
 	case watch.GetCanceled(), renewal != nil && renewal.TTL <= 0:
 	case k.lone:
 		c.served, k.conn.lonePut = true, c.now
+		k.conn.onlyPut, _ = k.request.(*pb.PutRequest)
 	default:
 		c.served, c.routine.began, c.routine.succeeded = true, cmp.Or(c.routine.began, c.now), c.now
 	}
@@ -147,11 +160,12 @@ func (c *Checker) received(k *call, response proto.Message) {
 		}
 		c.acknowledged(k.request, e)
 		c.completed(k.request, e)
+		c.checkTenures(k, e)
 	}
 }
 
 // ended handles the end of a call, or of its connection.
-func (c *Checker) ended(k *call, e relay.Event) {
+func (c *instance) ended(k *call, e relay.Event) {
 	reason := errorMessage(e.Error)
 	why := cause{what: "lost its connection to " + k.conn.member, fault: c.faultAt(c.now)}
 	switch s := k.conn.silence; {

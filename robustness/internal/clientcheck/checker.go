@@ -1,12 +1,13 @@
 // Package clientcheck finds mistakes in an application's handling of faults, from its traffic alone.
 //
 // A Checker receives what the relays see, the changes that the cluster commits, and the faults. Before the first fault it learns the
-// application's routine: what it regularly reads, writes, watches and keeps alive. Each of those must still run at the end, under any name.
-// Whatever remains after the time for recovery is a finding, named after its cause if the traffic shows one.
+// routine of each instance of the application: what it regularly reads, writes, watches and keeps alive. Each of those must still run at
+// the end, under any name, or have moved to another instance. Whatever remains after the time for recovery is a finding, named after its
+// cause if the traffic shows one.
 //
-// The traffic shows neither the application's intent nor which connections belong to one client, and a false alarm is worse than a miss.
-// So any client may recover what another has lost, and a finding that correct behavior could explain carries a doubt, which makes it a
-// warning. For the same reason, a limit on the Checker's memory can only hide a finding or add a doubt.
+// The traffic does not show the application's intent, and a false alarm is worse than a miss. So a finding that correct behavior could
+// explain carries a doubt, which makes it a warning. For the same reason, a limit on the Checker's memory can only hide a finding or add
+// a doubt.
 package clientcheck
 
 import (
@@ -15,6 +16,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	pb "quoin.dev/api/etcdserverpb"
 )
 
 // maxTracked bounds each table of the Checker, and maxOpen those of what is to be recovered, which it searches often.
@@ -25,24 +28,35 @@ type Checker struct {
 	clock  func() time.Duration
 	policy Policy
 
-	mu sync.Mutex // guards the fields below
+	mu sync.Mutex // guards the fields below, and the instances
 	// now is the time of the current call. It is positive, so that 0 can mean "never".
-	now    time.Duration
-	faults []*Fault
+	now time.Duration
+	// learned is when the routine was fixed. It stays 0 for a command that is not a service.
+	learned time.Duration
+	faults  []*Fault
 	// blind is the doubt that applies to every finding, because a part of the traffic is unknown.
-	blind string
-	// recorded has the findings that later traffic cannot withdraw.
-	recorded []finding
-	served   bool
-	routine  routine
+	blind  string
+	served bool
 	// guarded has the keys that the lab must not write again.
 	guarded map[keyRange]bool
 	// rewritten has the keys that the lab has written last, and spoiled is the latest of those whose comparison has failed.
 	rewritten map[string]bool
 	spoiled   string
-	lanes     []*lane
-	store     store
-	conns     map[int]*conn
+	seeds     []*pb.PutRequest
+	instances []*instance
+}
+
+// instance is all clients that share a set of endpoints.
+type instance struct {
+	*Checker
+	// number counts from 1. It is 0 if there is only one instance.
+	number int
+	// recorded has the findings that later traffic cannot withdraw.
+	recorded []finding
+	routine  routine
+	lanes    []*lane
+	store    store
+	conns    map[int]*conn
 	process
 }
 
@@ -69,12 +83,18 @@ func newProcess() process {
 	}
 }
 
-// New returns a Checker that takes the time since the start of the run from clock.
-func New(clock func() time.Duration, policy Policy) *Checker {
-	return &Checker{
-		clock: clock, policy: policy, conns: map[int]*conn{}, guarded: map[keyRange]bool{}, rewritten: map[string]bool{},
-		routine: newRoutine(), store: newStore(), process: newProcess(),
+// New returns a Checker that takes the time since the start of the run from clock. relay.Event.Client selects one of its instances,
+// counting from 0.
+func New(clock func() time.Duration, policy Policy, instances int) *Checker {
+	c := &Checker{clock: clock, policy: policy, guarded: map[keyRange]bool{}, rewritten: map[string]bool{}}
+	for i := range instances {
+		one := &instance{Checker: c, conns: map[int]*conn{}, routine: newRoutine(), store: newStore(), process: newProcess()}
+		if instances > 1 {
+			one.number = i + 1
+		}
+		c.instances = append(c.instances, one)
 	}
+	return c
 }
 
 func (c *Checker) lock() (unlock func()) {
@@ -83,8 +103,19 @@ func (c *Checker) lock() (unlock func()) {
 	return c.mu.Unlock
 }
 
+// gather concatenates a list of each instance.
+func gather[T any](c *Checker, list func(*instance) []T) (all []T) {
+	for _, one := range c.instances {
+		all = append(all, list(one)...)
+	}
+	return all
+}
+
+// alone reports whether there is no other instance. Its clients may then compete with each other, and the traffic does not tell them apart.
+func (c *instance) alone() bool { return c.number == 0 }
+
 // makeRoom deletes the idle entries of a full table. If that is not enough, it deletes all, and no finding is certain any longer.
-func makeRoom[K comparable, V any](c *Checker, table map[K]V, idle func(V) bool) {
+func makeRoom[K comparable, V any](c *instance, table map[K]V, idle func(V) bool) {
 	if len(table) < maxTracked {
 		return
 	}
@@ -104,8 +135,8 @@ type Fault struct {
 	Compacts, ExpiresTokens bool
 
 	began, healed time.Duration
-	// rewrote is a key that the application had written, and the lab has written again.
-	rewrote string
+	// rewrote has the keys that the application had written, and the lab has written again.
+	rewrote []string
 }
 
 // label returns the fault's name and time, or "" for nil.
@@ -124,7 +155,9 @@ func (f *Fault) overlaps(from, to time.Duration) bool {
 // Inject reports that a fault is about to take effect.
 func (c *Checker) Inject(f Fault) {
 	defer c.lock()()
-	c.sampleUsage()
+	for _, one := range c.instances {
+		one.sampleUsage()
+	}
 	f.began = c.now
 	c.faults = append(c.faults, &f)
 }
@@ -134,7 +167,9 @@ func (c *Checker) Heal() {
 	defer c.lock()()
 	f := c.faults[len(c.faults)-1]
 	f.healed = c.now
-	c.recordStaleWatches(f)
+	for _, one := range c.instances {
+		one.recordStaleWatches(f)
+	}
 }
 
 // latest returns the last fault that matches, or nil.
@@ -168,9 +203,13 @@ func (c *Checker) healthySince(t time.Duration) time.Duration {
 	return healthy
 }
 
-// Exited reports that the application has exited by itself, and will be restarted. how completes "the command".
-func (c *Checker) Exited(how string) {
+// Exited reports that an instance has exited by itself, and will be restarted. how completes "the command".
+func (c *Checker) Exited(instance int, how string) {
 	defer c.lock()()
+	c.instances[instance].exited(how)
+}
+
+func (c *instance) exited(how string) {
 	for _, f := range c.missedEvents() { // The next process has to bring back the rest of the routine.
 		f.doubt = "The command exited later, and was restarted."
 		c.record(f)
@@ -190,20 +229,24 @@ func (c *Checker) Exited(how string) {
 // Restarted reports that the lab has restarted the application. Its watches and registrations must come back, at any revision.
 func (c *Checker) Restarted() {
 	defer c.lock()()
-	c.forgetRevisions()
-	for w := range c.interrupted {
-		w.interruption.remedy = "If the cluster is unavailable at startup, retry or exit."
+	for _, one := range c.instances {
+		one.forgetRevisions()
+		for w := range one.interrupted {
+			w.interruption.remedy = "If the cluster is unavailable at startup, retry or exit."
+		}
 	}
 }
 
 // Restored reports that the cluster's revision has gone back.
 func (c *Checker) Restored() {
 	defer c.lock()()
-	c.store = newStore()
-	c.forgetRevisions()
+	for _, one := range c.instances {
+		one.store = newStore()
+		one.forgetRevisions()
+	}
 }
 
-func (c *Checker) forgetRevisions() {
+func (c *instance) forgetRevisions() {
 	c.gaps = nil
 	for _, w := range c.watches {
 		w.next, w.unanchored = 0, 0

@@ -47,7 +47,7 @@ func TestWatches(t *testing.T) {
 		"only for the leader":     {"dead-watch?", func(w *world) { lose(w); w.lose(w.acquire, "lock/1") }},
 		"waiting for a lock":      {"", func(w *world) { w.acquire("lock/1", 1); w.fault(w.watch("lock/1", 0).compact) }},
 		"undecodable traffic":     {"dead-watch?", func(w *world) { lose(w); w.Observe(relay.Event{Kind: relay.Opaque}) }},
-		"left to a supervisor":    {"restarted?", func(w *world) { lose(w); w.Exited("exited"); w.watch("a/", 0) }},
+		"left to a supervisor":    {"restarted?", func(w *world) { lose(w); w.Exited(0, "exited"); w.watch("a/", 0) }},
 		"an unrelated new one":    {"dead-watch", func(w *world) { lose(w); w.watch("b/", 0) }},
 		"last job":                {"dead-watch?", func(w *world) { w.learn(); w.fault(w.watch("job/2", 0).reset) }},
 		"lost in a restart":       {"dead-watch", func(w *world) { lose(w); w.Restarted() }},
@@ -95,7 +95,7 @@ func TestGaps(t *testing.T) {
 		"the lab's watch lags":   {"missed-event", func(w *world) { miss(w, "b/1"); w.watch("a/", 4); w.put("a/1", 0) }},
 		"its own write":          {"", func(w *world) { w.fault(w.watch("k", 0).reset); w.put("k", 0); w.watch("k", 3) }},
 		"another client's write": {"missed-event", func(w *world) { w.get("k"); w.fault(w.watch("k", 2).reset); w.put("k", 0); w.watch("k", 0) }},
-		"an exit follows":        {"missed-event? restarted?", func(w *world) { miss(w, "a/1"); w.watch("a/", 3); w.Exited("exited"); w.watch("a/", 3) }},
+		"an exit follows":        {"missed-event? restarted?", func(w *world) { miss(w, "a/1"); w.watch("a/", 3); w.Exited(0, "exited"); w.watch("a/", 3) }},
 		"never read":             {"missed-event?", func(w *world) { w.fault(w.watch("a/", 0).reset); w.put("a/1", 0); w.watch("a/", 0) }},
 		"a signal to reload": {"missed-event?", func(w *world) {
 			w.get("k")
@@ -286,7 +286,8 @@ func TestAFindingSurvivesManyShortLivedKeys(t *testing.T) {
 		w.watch(key, 0).close()
 	}
 	w.wait(15)
-	if n := max(len(w.watches), len(w.leases), len(w.registrations), len(w.attempts), len(w.written), len(w.lanes), len(w.routine.habits)); n > maxTracked+1 {
+	c := w.instances[0]
+	if n := max(len(c.watches), len(c.leases), len(c.registrations), len(c.attempts), len(c.written), len(c.lanes), len(c.routine.habits)); n > maxTracked+1 {
 		t.Errorf("a table has %d entries", n)
 	}
 	f := w.Findings(0)[0]

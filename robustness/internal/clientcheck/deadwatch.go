@@ -38,7 +38,7 @@ const deadRoot = "dead connection"
 func (why cause) dead() bool { return why.root == deadRoot }
 
 // causeOf explains an error of the server.
-func (c *Checker) causeOf(reason string) cause {
+func (c *instance) causeOf(reason string) cause {
 	why := cause{what: fmt.Sprintf("ended with %q", reason), fault: c.faultAt(c.now)}
 	switch {
 	case strings.Contains(reason, compacted):
@@ -75,9 +75,9 @@ type interruption struct {
 // waits reports whether the client still expects events on a dead connection.
 func (i *interruption) waits() bool { return i.dead() && !i.closed }
 
-func (c *Checker) interrupt(w *watcher, why cause) {
+func (c *instance) interrupt(w *watcher, why cause) {
 	c.settle(w.watch)
-	w.mute()
+	w.mute(c.now)
 	switch i := w.interruption; {
 	case i == nil:
 		w.interruption = &interruption{cause: why, since: c.now, at: c.now}
@@ -89,7 +89,7 @@ func (c *Checker) interrupt(w *watcher, why cause) {
 			i.retries, i.retried = i.retries+1, c.now
 		}
 	}
-	w.queued = w.queued || w.keys.single() && c.registrations[w.keys.start].inQueue()
+	w.queued = w.queued || c.isQueueEntry(w.keys)
 	if len(c.interrupted) < maxOpen {
 		c.interrupted[w.watch] = true
 	}
@@ -99,7 +99,7 @@ func (c *Checker) interrupt(w *watcher, why cause) {
 }
 
 // resumed handles a new watcher of w.
-func (c *Checker) resumed(w *watch) {
+func (c *instance) resumed(w *watch) {
 	if i := w.interruption; i != nil && i.resumed == 0 {
 		i.resumed = c.now
 		if i.retries == 0 {
@@ -109,14 +109,14 @@ func (c *Checker) resumed(w *watch) {
 }
 
 // settle ends an interruption if its new watcher has become stable.
-func (c *Checker) settle(w *watch) {
+func (c *instance) settle(w *watch) {
 	if i := w.interruption; i != nil && i.resumed != 0 && c.now-i.resumed >= stableAfter {
 		c.resolve(w)
 	}
 }
 
 // resolve records that the watch works, or is no longer wanted.
-func (c *Checker) resolve(w *watch) {
+func (c *instance) resolve(w *watch) {
 	w.interruption = nil
 	delete(c.interrupted, w)
 	if w.live == 0 {
@@ -124,7 +124,7 @@ func (c *Checker) resolve(w *watch) {
 	}
 }
 
-func (c *Checker) deadWatches() (list []finding) {
+func (c *instance) deadWatches() (list []finding) {
 	for w := range c.interrupted {
 		c.settle(w)
 		i := w.interruption
@@ -150,32 +150,38 @@ func (c *Checker) deadWatches() (list []finding) {
 }
 
 // isRegular reports whether a watch is part of the routine.
-func (c *Checker) isRegular(w *watch) bool {
+func (c *instance) isRegular(w *watch) bool {
 	_, ok := c.routine.watches[w.keys]
 	return ok
 }
 
-// closedWatches reports the watches of the routine that the application has closed by itself, and has not opened again.
-func (c *Checker) closedWatches() (list []finding) {
-	for keys, inLoop := range c.routine.watches {
+// closedWatches reports the watches of the routine that the application has closed by itself or has left behind, and has not opened again.
+func (c *instance) closedWatches() (list []finding) {
+	for keys, usual := range c.routine.watches {
 		w := c.watches[keys]
-		if w == nil || w.open > 0 || w.interruption != nil || w.queued || c.replaced(w, w.closed) {
+		if w == nil || w.interruption != nil || w.queued {
 			continue
 		}
-		if inLoop && w.closed > c.lastHealed()+aftermath && c.now-w.closed < slowAfter {
-			continue
-		}
-		f := finding{
-			rule: deadWatch, key: keys.String(), since: w.closed, fault: c.stoppedBy(w.closed),
-			evidence: fmt.Sprintf("the service closed its watch on %s at %s, and never watched again.", keys, seconds(w.closed)),
-			remedy:   "Check that no error ends the loop that watches, and that it reconnects.",
-		}
+		f := finding{rule: deadWatch, key: keys.String(), remedy: "Check that no error ends the loop that watches, and that it reconnects."}
 		switch {
-		case !inLoop && w.closed-w.delivered < aftermath && w.delivered != 0:
+		case w.open > 0 && w.open < usual.watchers:
+			f.since = w.muted
+			f.evidence = fmt.Sprintf("the service had %d watches on %s, and has had only %d since %s.", usual.watchers, keys, w.open, seconds(w.muted))
+		case w.open > 0, c.replaced(w, w.closed):
+			continue
+		case usual.inLoop && w.closed > c.lastHealed()+aftermath && c.now-w.closed < slowAfter:
+			continue
+		default:
+			f.since, f.chosenBy = w.closed, w.closed
+			f.evidence = fmt.Sprintf("the service closed its watch on %s at %s, and never watched again.", keys, seconds(w.closed))
+		}
+		f.fault = c.stoppedBy(f.since)
+		switch {
+		case !usual.inLoop && w.delivered != 0 && f.since-w.delivered < aftermath:
 			f.doubt = "It had just received its first event, and may only have waited for that."
-		case !inLoop && w.limited:
+		case !usual.inLoop && w.limited:
 			f.doubt = deadlineDoubt
-		case c.lockChanged(w.closed):
+		case c.lockChanged(f.since):
 			f.doubt = lockDoubt
 		}
 		list = append(list, f)
@@ -184,30 +190,40 @@ func (c *Checker) closedWatches() (list []finding) {
 }
 
 // replaced reports whether the application has started to watch other keys in place of a watch that ended at a time, and still does.
-func (c *Checker) replaced(w *watch, ended time.Duration) bool {
+// A watch on a part of its keys replaces it only if it lasts, and if the application had no such watches beside it.
+func (c *instance) replaced(w *watch, ended time.Duration) bool {
 	for _, other := range c.watches {
-		isNew := other != w && !c.isRegular(other) && other.first > ended-jitter
-		continues := other.live > 0 || other.interruption == nil && c.now-other.closed < slowAfter
-		if isNew && continues && (other.keys.overlaps(w.keys) || c.succeeds(other.activity(), w.activity())) {
+		if other == w || c.isRegular(other) || other.first <= ended-jitter || !c.keepsWatching(other) {
+			continue
+		}
+		isPart := w.keys.covers(other.keys)
+		narrowed := isPart && other.closed == 0 && !c.routine.watches[w.keys].hasParts
+		renamed := !isPart && other.keys.single() == w.keys.single() && c.succeeds(other.activity(), w.activity())
+		if narrowed || renamed || other.keys.covers(w.keys) {
 			return true
 		}
 	}
-	return false
+	return c.isRegular(w) && c.watchHasMoved(w)
+}
+
+// keepsWatching reports whether a watch works, or may be between two rounds of a loop.
+func (c *instance) keepsWatching(w *watch) bool {
+	return w.live > 0 || w.interruption == nil && w.closed != 0 && c.now-w.closed < slowAfter
 }
 
 // watchDoubt returns why the application may be right not to resume a watch, or "".
-func (c *Checker) watchDoubt(w *watch) string {
+func (c *instance) watchDoubt(w *watch) string {
 	i, regular := w.interruption, c.isRegular(w)
 	switch {
-	case w.live > 0 && i.resumed == 0:
+	case w.live >= max(1, c.routine.watches[w.keys].watchers) && i.resumed == 0:
 		return "Another watch on the same keys works."
 	case i.resumed != 0 && i.retries == 0:
 		return "It has just been resumed."
-	case w.limited && !c.routine.watches[w.keys]:
+	case w.limited && !c.routine.watches[w.keys].inLoop:
 		return deadlineDoubt
 	case i.waits(), i.retries > 1 && !i.closed && c.now-i.retried < pollInterval: // The client still wants it.
 		return ""
-	case !regular && (i.closed || c.routine.learned != 0):
+	case !regular && (i.closed || c.learned != 0):
 		return notRoutineDoubt
 	case c.lockChanged(i.since):
 		return lockDoubt

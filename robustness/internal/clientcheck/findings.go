@@ -24,9 +24,10 @@ var (
 	lostRegistration = Rule{"lost-registration", "a key or a lock expires and never comes back", true}
 	retryStorm       = Rule{"retry-storm", "a request is retried without a backoff", true}
 	stoppedRequests  = Rule{"stopped-requests", "a regular read or write no longer succeeds", true}
+	splitBrain       = Rule{"split-brain", "a leader keeps writing after it has lost its lock", true}
 	staleWatch       = Rule{"stale-watch", "a watch stays on a member that is cut off", false}
 	watchGap         = Rule{"watch-gap", "a change between a read and its watch could be missed", false}
-	growth           = Rule{"growth", "watches, leases or connections grow with each fault", false}
+	growth           = Rule{"growth", "watches, leases or connections pile up after faults", false}
 	slowRecovery     = Rule{"slow-recovery", "a recovery takes more than 10 s", false}
 	doubleWrite      = Rule{"double-write", "a write seems to be applied twice", false}
 	restarted        = Rule{"restarted", "the service exits, and relies on its supervisor", false}
@@ -35,7 +36,7 @@ var (
 // Rules returns all types of findings, the most serious first.
 func Rules() []Rule {
 	return []Rule{
-		deadConnection, deadWatch, missedEvent, lostRegistration, retryStorm, stoppedRequests,
+		splitBrain, deadConnection, deadWatch, missedEvent, lostRegistration, retryStorm, stoppedRequests,
 		doubleWrite, staleWatch, watchGap, growth, slowRecovery, restarted,
 	}
 }
@@ -54,6 +55,8 @@ type finding struct {
 	key, evidence, remedy, doubt string
 	// root identifies the cause within the fault, or is empty if the traffic shows only that the cluster was unavailable.
 	root string
+	// chosenBy is set if the application stopped something without having seen an error, and is the latest time at which it did.
+	chosenBy time.Duration
 }
 
 func (f finding) certain() bool { return f.rule.Fails && f.doubt == "" }
@@ -61,11 +64,11 @@ func (f finding) certain() bool { return f.rule.Fails && f.doubt == "" }
 // explains reports whether another finding is only a consequence of the same cause.
 func (f finding) explains(other finding) bool {
 	sameCause := f.rule == deadConnection || other.root == "" || other.root == f.root
-	return f.rule.Fails && other.rule.Fails && f.fault != nil && f.fault == other.fault && sameCause
+	return f.rule.Fails && other.rule.Fails && f.rule != splitBrain && f.fault != nil && f.fault == other.fault && sameCause
 }
 
 // record keeps the first finding of each rule and key.
-func (c *Checker) record(findings ...finding) {
+func (c *instance) record(findings ...finding) {
 	for _, f := range findings {
 		if !c.policy.Ignore.match(f) { // It must not take the place of another key.
 			c.recorded = appendDistinct(c.recorded, f)
@@ -88,7 +91,7 @@ func appendDistinct(list []finding, f finding) []finding {
 }
 
 // recovered warns if a recovery that is complete now was slow. what is a clause, such as "the watch was resumed".
-func (c *Checker) recovered(key, what string, since time.Duration, fault *Fault) {
+func (c *instance) recovered(key, what string, since time.Duration, fault *Fault) {
 	if healthy := c.healthySince(since); healthy >= slowAfter && fault != nil {
 		c.record(finding{
 			rule: slowRecovery, key: key, since: since, fault: fault,
@@ -99,42 +102,47 @@ func (c *Checker) recovered(key, what string, since time.Duration, fault *Fault)
 }
 
 // unrecovered returns what the application has not recovered yet.
-func (c *Checker) unrecovered() []finding {
+func (c *instance) unrecovered() []finding {
 	return slices.Concat(c.deadWatches(), c.closedWatches(), c.missedEvents(), c.lostRegistrations(), c.deadConnections(),
 		c.stoppedRequests(), c.busyLoops())
 }
 
 // warnings returns the other findings that depend on the current state.
-func (c *Checker) warnings() []finding { return append(c.possibleGaps(), c.growing()...) }
+func (c *instance) warnings() []finding {
+	return slices.Concat(c.possibleGaps(), c.growing(), c.lateWrites())
+}
 
 // Unrecovered returns the findings that the application can still avoid.
 func (c *Checker) Unrecovered() []history.ClientFinding {
 	defer c.lock()()
-	return c.export(c.unrecovered())
+	return c.exportAll((*instance).unrecovered)
 }
 
 // Findings returns all findings, with those that fail a run first. It omits what the application has had less than grace to recover.
 func (c *Checker) Findings(grace time.Duration) []history.ClientFinding {
 	defer c.lock()()
-	return c.export(slices.Concat(c.overdue(grace), c.recorded, c.warnings()))
+	return c.exportAll(func(one *instance) []finding { return slices.Concat(one.overdue(grace), one.recorded, one.warnings()) })
 }
 
-func (c *Checker) overdue(grace time.Duration) []finding {
+func (c *instance) overdue(grace time.Duration) []finding {
 	return slices.DeleteFunc(c.unrecovered(), func(f finding) bool { return c.healthySince(f.since) < grace })
 }
 
-// Failed reports whether a finding fails the run, and either cannot be withdrawn or has outlasted the time for recovery.
-func (c *Checker) Failed(recovery time.Duration) bool {
+// Overdue reports whether a finding that fails the run has outlasted the time for recovery.
+func (c *Checker) Overdue(recovery time.Duration) bool {
 	defer c.lock()()
-	final := slices.Clone(c.recorded)
-	if c.now-c.lastHealed() >= recovery {
-		final = append(final, c.overdue(recovery)...)
-	}
-	list := c.export(final)
-	return len(list) > 0 && list[0].Fails
+	list := c.exportAll(func(one *instance) []finding { return one.overdue(recovery) })
+	return c.now-c.lastHealed() >= recovery && len(list) > 0 && list[0].Fails
 }
 
-func (c *Checker) export(findings []finding) (list []history.ClientFinding) {
+// exportAll returns findings of all instances, with those that fail a run first.
+func (c *Checker) exportAll(findings func(*instance) []finding) []history.ClientFinding {
+	list := gather(c, func(one *instance) []history.ClientFinding { return one.export(findings(one)) })
+	slices.SortStableFunc(list, history.ClientFinding.CompareSeverity)
+	return list
+}
+
+func (c *instance) export(findings []finding) (list []history.ClientFinding) {
 	findings = slices.DeleteFunc(findings, c.policy.Ignore.match)
 	for i, f := range findings {
 		if f.rule.Fails && f.fault == nil {
@@ -145,25 +153,32 @@ func (c *Checker) export(findings []finding) (list []history.ClientFinding) {
 	}
 	rules := Rules()
 	rank := func(f finding) []int { // A finding with a root comes before those that it explains.
-		last := func(is bool) int { return map[bool]int{true: 1}[is] }
 		return []int{last(!c.policy.fails(f)), last(!f.certain()), last(f.root == ""), slices.Index(rules, f.rule)}
 	}
 	slices.SortFunc(findings, func(a, b finding) int {
 		return cmp.Or(slices.Compare(rank(a), rank(b)), cmp.Compare(a.since, b.since), cmp.Compare(a.key, b.key), cmp.Compare(a.evidence, b.evidence))
 	})
 	for _, f := range merge(findings) {
-		if c.policy.fails(f) && f.fault != nil && f.fault.rewrote != "" {
-			f.remedy += fmt.Sprintf(" The lab rewrote %s during that fault; if the service relies on being its only writer, add --no-writes.", quote(f.fault.rewrote))
+		if key := c.provokedBy(f); key != "" && c.policy.fails(f) {
+			f.remedy += fmt.Sprintf(" The lab had just rewritten %s; if the service relies on being its only writer, add --no-writes.", quote(key))
 		}
 		if c.policy.fails(f) {
 			f.remedy += " If this is intended, add --ignore " + c.policy.silencer(f, findings) + "."
 		}
 		list = append(list, history.ClientFinding{
-			Name: f.rule.Name, Key: f.key, At: f.since, Fault: f.fault.label(),
+			Name: f.rule.Name, Key: f.key, Instance: c.number, At: f.since, Fault: f.fault.label(),
 			Evidence: f.evidence, Remedy: f.remedy, Doubt: f.doubt, Fails: c.policy.fails(f),
 		})
 	}
 	return list
+}
+
+// last is a sort key that puts those for which a condition holds after the others.
+func last(is bool) int {
+	if is {
+		return 1
+	}
+	return 0
 }
 
 // merge keeps the first finding of each cause, and adds the names of the others to its evidence.
@@ -187,4 +202,9 @@ func merge(findings []finding) (merged []finding) {
 func Explains(f history.ClientFinding) bool {
 	harmful := slices.ContainsFunc(Rules(), func(r Rule) bool { return r.Name == f.Name && (r.Fails || r == doubleWrite) })
 	return harmful && f.Fault != "" && f.Doubt == ""
+}
+
+// SameBug reports whether findings of two trials or instances are about the same mistake. The names in their keys may differ.
+func SameBug(a, b history.ClientFinding) bool {
+	return a.Name == b.Name && a.Fails == b.Fails && activity{key: a.Key}.outline() == activity{key: b.Key}.outline()
 }

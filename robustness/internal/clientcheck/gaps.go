@@ -33,7 +33,7 @@ func (g *gap) add(ch change) {
 }
 
 // findGap compares the first revision of a new watcher with what the application already has.
-func (c *Checker) findGap(w *watcher, start int64) {
+func (c *instance) findGap(w *watcher, start int64) {
 	for _, g := range c.gaps {
 		if w.keys.covers(g.keys) {
 			g.to = min(g.to, start)
@@ -60,13 +60,13 @@ func (c *Checker) findGap(w *watcher, start int64) {
 }
 
 // watchesOwnWrite reports whether a watcher is for one key that its client may just have written, and so need not read.
-func (c *Checker) watchesOwnWrite(w *watcher) bool {
+func (c *instance) watchesOwnWrite(w *watcher) bool {
 	r, last := c.registrations[w.keys.start], c.written[w.keys.start]
 	return w.keys.single() && (r != nil && r.plain || last.revision+1 == w.request.StartRevision)
 }
 
 // closeGaps drops the changes that the application has caught up with, up to the first one that it has not.
-func (c *Checker) closeGaps() {
+func (c *instance) closeGaps() {
 	c.gaps = slices.DeleteFunc(c.gaps, func(g *gap) bool {
 		for ; len(g.missed) > 0; g.missed = g.missed[1:] {
 			if ch := g.missed[0]; ch.revision < g.to && c.store.lastRead(oneKey(ch.key)).revision < ch.revision {
@@ -78,13 +78,13 @@ func (c *Checker) closeGaps() {
 }
 
 // isBlind reports whether the application cannot know what it has missed, and so must read again even if nothing has changed.
-func (c *Checker) isBlind(g *gap) bool {
+func (c *instance) isBlind(g *gap) bool {
 	compacted := g.cause.fault != nil && g.cause.fault.Compacts
 	return compacted && c.store.reads[g.keys].at != 0 && g.from < g.to && !c.store.readSince(g.keys, g.lost)
 }
 
 // gapDoubt returns why the application may not need the events that it has missed, or "".
-func (c *Checker) gapDoubt(g *gap) string {
+func (c *instance) gapDoubt(g *gap) string {
 	if !g.listed {
 		return "It has never read all these keys, so it may take events only as a signal, and drop or reload its data with each new watch."
 	}
@@ -97,7 +97,7 @@ func (c *Checker) gapDoubt(g *gap) string {
 	return ""
 }
 
-func (c *Checker) missedEvents() (list []finding) {
+func (c *instance) missedEvents() (list []finding) {
 	c.closeGaps()
 	for _, g := range c.gaps {
 		var missed string
@@ -123,7 +123,7 @@ func (c *Checker) missedEvents() (list []finding) {
 }
 
 // possibleGaps reports the watches that would have missed a change at the wrong moment. A read after the start of a watch closes its gap.
-func (c *Checker) possibleGaps() (list []finding) {
+func (c *instance) possibleGaps() (list []finding) {
 	for _, w := range c.watches {
 		missed := slices.ContainsFunc(c.gaps, func(g *gap) bool { return g.keys == w.keys && (len(g.missed) > 0 || c.isBlind(g)) })
 		if w.unanchored == 0 || missed || c.store.lastRead(w.keys).at > w.unanchored {

@@ -16,7 +16,7 @@ type usage struct {
 	since time.Duration
 }
 
-func (c *Checker) counts() map[string]int {
+func (c *instance) counts() map[string]int {
 	var watches, leases int
 	for _, w := range c.watches {
 		watches += w.open
@@ -29,10 +29,10 @@ func (c *Checker) counts() map[string]int {
 	return map[string]int{"watches": watches, "leases": leases, "connections": len(c.conns)}
 }
 
-func (c *Checker) sampleUsage() {
+func (c *instance) sampleUsage() {
 	for name, n := range c.counts() {
 		switch u := c.usage[name]; {
-		case u == nil:
+		case u == nil, len(c.faults) == 0 && n > u.peak:
 			c.usage[name] = &usage{first: n, peak: n}
 		case n > u.peak:
 			u.peak = n
@@ -44,7 +44,7 @@ func (c *Checker) sampleUsage() {
 	}
 }
 
-func (c *Checker) growing() (list []finding) {
+func (c *instance) growing() (list []finding) {
 	for name, n := range c.counts() {
 		u := c.usage[name]
 		if u == nil {
@@ -54,14 +54,18 @@ func (c *Checker) growing() (list []finding) {
 		if n > u.peak {
 			rises++
 		}
-		exited := len(c.conns) == 0
-		if rises >= minRises && (n >= u.peak || exited) {
-			list = append(list, finding{
-				rule: growth, key: name, since: u.since, fault: u.fault,
-				evidence: fmt.Sprintf("the application's %s grew after each of %d faults, from %d to %d.", name, rises, u.first, max(n, u.peak)),
-				remedy:   "Close the old client, watch or lease before replacing it.",
-			})
+		f := finding{rule: growth, key: name, since: u.since, fault: u.fault, remedy: "Close the old client, watch or lease before replacing it."}
+		switch exited := len(c.conns) == 0; {
+		case rises >= minRises && (n >= u.peak || exited):
+			f.evidence = fmt.Sprintf("the application's %s grew after each of %d faults, from %d to %d.", name, rises, u.first, max(n, u.peak))
+		// One fault is enough if the usual count is known. But a pool may keep a spare connection, and a new leader has more to do.
+		case c.learned != 0 && c.alone() && len(c.faults) == 1 && n > u.peak && (name != "connections" || n > 2*u.peak+1):
+			f.since, f.fault = c.faults[0].began, c.faults[0]
+			f.evidence = fmt.Sprintf("the service has %d %s after the fault, and had at most %d before.", n, name, u.peak)
+		default:
+			continue
 		}
+		list = append(list, f)
 	}
 	return list
 }

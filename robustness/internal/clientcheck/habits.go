@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"regexp"
 	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	pb "quoin.dev/api/etcdserverpb"
+
+	"quoin.dev/quoin/robustness/history"
 )
 
 const (
@@ -41,17 +42,33 @@ type activity struct {
 // renewals is the one activity of all leases.
 var renewals = activity{verb: renewing, isFamily: true}
 
-var identifier = regexp.MustCompile(`[^/.:]*[0-9][^/.:]*`)
+// replaceIdentifiers replaces each part of a key that has a digit. Slashes, dots and colons separate the parts.
+func replaceIdentifiers(key, with string) string {
+	var b strings.Builder
+	for key != "" {
+		end := len(key)
+		if i := strings.IndexAny(key, "/.:"); i >= 0 {
+			end = max(i, 1)
+		}
+		if part := key[:end]; strings.ContainsAny(part, "0123456789") {
+			b.WriteString(with)
+		} else {
+			b.WriteString(part)
+		}
+		key = key[end:]
+	}
+	return b.String()
+}
 
 // family returns the activity that also covers similar keys, such as "jobs/1/log" and "jobs/2/status".
 func (a activity) family() activity {
 	if a.isFamily {
 		return a
 	}
-	pattern, _, _ := strings.Cut(a.outline().key, " ")
 	if i := strings.LastIndexByte(a.key, '/'); i >= 0 {
-		pattern = identifier.ReplaceAllString(a.key[:i+1], "*")
+		return activity{a.verb, replaceIdentifiers(a.key[:i+1], "*"), true}
 	}
+	pattern, _, _ := strings.Cut(a.outline().key, " ")
 	return activity{a.verb, pattern, true}
 }
 
@@ -83,6 +100,9 @@ type habit struct {
 	prefix     string
 	size, uses int
 	failure    failure
+	// operations has the kinds of request that have done it as their first read or write.
+	operations map[Operation]bool
+	lane       lane
 }
 
 // failure is the attempts since the last success that have failed for one reason.
@@ -111,7 +131,7 @@ func (h *habit) subject(a activity) string {
 }
 
 // habitsOf returns the habits of an activity's family and of the activity itself.
-func (c *Checker) habitsOf(a activity) []*habit {
+func (c *instance) habitsOf(a activity) []*habit {
 	habits := c.routine.habits
 	if len(habits) >= maxTracked { // Forgetting one can only hide a finding.
 		maps.DeleteFunc(habits, func(_ activity, h *habit) bool { return h.repeats < minRepeats })
@@ -136,7 +156,7 @@ func (c *Checker) habitsOf(a activity) []*habit {
 }
 
 // performed handles a success of an activity.
-func (c *Checker) performed(a activity) {
+func (c *instance) performed(a activity) {
 	for _, h := range c.habitsOf(a) {
 		if h.regular && h.size <= 1 && a != renewals {
 			what := fmt.Sprintf("the service %s %s again", verbs[a.verb].did, h.subject(a))
@@ -149,16 +169,20 @@ func (c *Checker) performed(a activity) {
 			h.counted = c.now
 			h.repeats++
 		}
+		h.lane.tick(c.now, 2*h.interval+jitter)
 		h.first, h.last, h.uses, h.failure = cmp.Or(h.first, c.now), c.now, h.uses+1, failure{}
 	}
 }
 
 // thwarted handles an attempt that has not succeeded.
-func (c *Checker) thwarted(why cause, activities ...activity) {
+func (c *instance) thwarted(why cause, activities ...activity) {
 	for _, a := range activities {
 		for _, h := range c.habitsOf(a) {
 			if h.failure.what != why.what {
 				h.failure = failure{cause: why, first: c.now}
+			}
+			if why != conflict {
+				h.lane.set(c.now, history.SpanLost, why.what)
 			}
 			h.failure.last = c.now
 			h.failure.count++
@@ -170,9 +194,11 @@ func (c *Checker) thwarted(why cause, activities ...activity) {
 var conflict = cause{what: "failed its comparison", remedy: "After a failed comparison, read the key again. A write whose response was lost may have committed."}
 
 // completed handles the response to a read or a write.
-func (c *Checker) completed(request proto.Message, e effects) {
+func (c *instance) completed(request proto.Message, e effects) {
+	fenced := false
 	for _, a := range activitiesOf(request) {
 		if a.verb == writing && !e.writes[a.key] {
+			fenced = fenced || c.learned != 0 && c.routine.habits[a.family()].isRegular() && !comparesKey(request, a.key)
 			c.thwarted(conflict, a)
 			if c.rewritten[a.key] && c.guarded[oneKey(a.key)] {
 				c.spoiled = a.key
@@ -185,13 +211,24 @@ func (c *Checker) completed(request proto.Message, e effects) {
 	}
 	if len(e.writes) == 0 {
 		for keys := range e.reads {
-			c.performed(activity{verb: reading, key: keys.start})
+			// A regular write that is fenced off must not look like the beginning of a wait for the lock.
+			if a := (activity{verb: reading, key: keys.start}); !fenced || c.routine.habits[a.family()].isRegular() {
+				c.performed(a)
+			}
+		}
+	}
+	if done := e.done(); len(done) > 0 {
+		for _, h := range c.habitsOf(done[0].activity) {
+			if h.operations == nil {
+				h.operations = map[Operation]bool{}
+			}
+			h.operations[done[0].Operation] = true
 		}
 	}
 }
 
 // stoppedRequests reports the regular activities that have not succeeded since the last fault, and the others that keep failing.
-func (c *Checker) stoppedRequests() (list []finding) {
+func (c *instance) stoppedRequests() (list []finding) {
 	stopped := map[activity]*habit{}
 	for a, h := range c.routine.habits {
 		if c.hasStopped(a, h) {
@@ -209,22 +246,22 @@ func (c *Checker) stoppedRequests() (list []finding) {
 	return list
 }
 
-func (c *Checker) hasStopped(a activity, h *habit) bool {
+func (c *instance) hasStopped(a activity, h *habit) bool {
 	f := h.failure
 	if !h.regular {
 		persistent := f.count >= minRepeats && f.last-f.first >= slowAfter && f.last > c.lastHealed()+aftermath && c.now-f.last < pollInterval
 		return persistent && f.cause != conflict && (h.last != 0 || f.dead()) && (a != renewals || len(c.routine.keys) == 0)
 	}
-	return (!c.continues(h, h.interval) || f.count > 0 && f.cause != conflict) && !c.hasMovedOn(a, h)
+	return (!c.continues(h, h.interval) || f.count > 0 && f.cause != conflict) && !c.hasMovedOn(a, h) && !c.requestHasMoved(a, h)
 }
 
 // continues reports whether an activity has succeeded since the last fault, and as lately as an interval requires.
-func (c *Checker) continues(h *habit, interval time.Duration) bool {
+func (c *instance) continues(h *habit, interval time.Duration) bool {
 	return h.last > c.lastHealed() && c.now-h.last <= 2*interval+jitter
 }
 
 // hasMovedOn reports whether a new activity has replaced a regular one, such as that for the next job, and still continues.
-func (c *Checker) hasMovedOn(a activity, h *habit) bool {
+func (c *instance) hasMovedOn(a activity, h *habit) bool {
 	for b, next := range c.routine.habits {
 		isNew := b.verb == a.verb && b.isFamily == a.isFamily && !next.regular && next.first > h.first
 		if isNew && c.continues(next, h.interval) && (next.repeats >= minRepeats || b.outline() == a.outline()) && c.succeeds(b, a) {
@@ -235,18 +272,18 @@ func (c *Checker) hasMovedOn(a activity, h *habit) bool {
 }
 
 // isDue reports whether the application has had the time to repeat a regular activity since the last fault.
-func (c *Checker) isDue(h *habit) bool {
+func (c *instance) isDue(h *habit) bool {
 	return !h.regular || c.now-max(h.last, c.lastHealed()) >= 2*h.interval
 }
 
-func (c *Checker) explain(a activity, h *habit) finding {
+func (c *instance) explain(a activity, h *habit) finding {
 	failed := h.failure
 	f := finding{
 		rule: stoppedRequests, key: quote(h.prefix), since: h.last, fault: failed.fault, root: failed.root, remedy: failed.remedy,
 		evidence: fmt.Sprintf("the service last %s %s at %s", verbs[a.verb].did, h.subject(a), seconds(h.last)),
 	}
 	if h.regular {
-		f.evidence += ", although it did so regularly before the faults"
+		f.evidence += ", although it did so regularly before"
 	} else {
 		f.since, f.evidence = failed.first, fmt.Sprintf("the service no longer %s %s", verbs[a.verb].does, h.subject(a))
 	}
@@ -254,6 +291,7 @@ func (c *Checker) explain(a activity, h *habit) finding {
 	switch {
 	case failed.count == 0:
 		f.evidence += ". No further attempt has reached the cluster."
+		f.chosenBy = h.last + h.interval + jitter
 	case failed.count == 1:
 		f.evidence += fmt.Sprintf(". Its last attempt, at %s, %s.", seconds(failed.last), failed.what)
 	default:
@@ -273,7 +311,7 @@ func (c *Checker) explain(a activity, h *habit) finding {
 }
 
 // habitDoubt returns why the application may be right not to repeat an activity, or "".
-func (c *Checker) habitDoubt(a activity, h *habit) string {
+func (c *instance) habitDoubt(a activity, h *habit) string {
 	switch {
 	case !h.regular && c.routine.succeeded > h.failure.last && c.now-h.failure.last > slowAfter:
 		return "Other requests succeed, so it may no longer need this one."

@@ -2,9 +2,9 @@ package clientcheck
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // keyRange is the keys from start up to, but excluding, end. An empty end means that there is no limit.
@@ -52,29 +52,37 @@ func quote(key string) string { return fmt.Sprintf("%.80q", key) }
 // A service may put a name of its own choice into any part of a key, and choose another after a fault. So what it starts after the first
 // fault can take the place of what it has stopped.
 
-// notWords matches punctuation, and names that contain a digit.
-var notWords = regexp.MustCompile(`[\pL\pN]*\pN[\pL\pN]*|[^\pL]`)
-
 // outline returns the activity with only the words of its key, separated by spaces.
 func (a activity) outline() activity {
-	a.key = strings.Join(strings.Fields(notWords.ReplaceAllString(a.key, " ")), " ")
+	a.key = strings.Join(a.words(), " ")
 	return a
+}
+
+// words splits the key at its punctuation, and omits the names, which contain a digit.
+func (a activity) words() []string {
+	parts := strings.FieldsFunc(a.key, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsNumber(r) })
+	return slices.DeleteFunc(parts, func(part string) bool { return strings.ContainsFunc(part, unicode.IsNumber) })
+}
+
+// sameKind reports whether one activity could be the other under a new name.
+func (a activity) sameKind(b activity) bool { return a.verb == b.verb && a.isFamily == b.isFamily }
+
+// shared counts the words that occur in the key of an activity.
+func shared(words []string, a activity) int {
+	others := a.words()
+	return len(slices.DeleteFunc(slices.Clone(words), func(word string) bool { return !slices.Contains(others, word) }))
 }
 
 // succeeds reports whether a new activity may replace a former one of its kind: nothing that the lab has learned has more words in common
 // with it. A new name adds no word that another key has, so the true predecessor always qualifies.
-func (c *Checker) succeeds(next, former activity) bool {
-	words := strings.Fields(next.outline().key)
-	shared := func(a activity) int {
-		others := strings.Fields(a.key)
-		return len(slices.DeleteFunc(slices.Clone(words), func(word string) bool { return !slices.Contains(others, word) }))
-	}
-	own := shared(former.outline())
+func (c *instance) succeeds(next, former activity) bool {
+	words := next.words()
+	own := shared(words, former)
 	for a := range c.routine.seen {
-		if a.verb == next.verb && a.isFamily == next.isFamily && shared(a) > own {
+		if a.sameKind(next) && shared(words, a) > own {
 			return false
 		}
 	}
-	isOneName := !strings.Contains(strings.Trim(identifier.ReplaceAllString(former.key, ""), "/"), "/") // Only then may all words change.
-	return own > 0 || c.routine.learned != 0 && isOneName
+	isOneName := !strings.Contains(strings.Trim(replaceIdentifiers(former.key, ""), "/"), "/") // Only then may all words change.
+	return own > 0 || c.learned != 0 && isOneName
 }

@@ -24,7 +24,7 @@ type world struct {
 
 func newWorld() *world {
 	w := &world{revision: 1}
-	w.Checker = New(func() time.Duration { return w.time }, Policy{})
+	w.Checker = New(func() time.Duration { return w.time }, Policy{}, 1)
 	return w
 }
 

@@ -1,6 +1,7 @@
 package clientcheck
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -18,7 +19,7 @@ const (
 
 type lane history.Lane
 
-func (c *Checker) newLane(name string) *lane {
+func (c *instance) newLane(name string) *lane {
 	if len(c.lanes) == maxTracked {
 		c.lanes = selectLanes(c.lanes)
 	}
@@ -47,6 +48,16 @@ func (l *lane) end(at time.Duration) {
 	}
 }
 
+// tick draws a success. It continues the last span if that is active and at most maxGap old.
+func (l *lane) tick(now, maxGap time.Duration) {
+	if n := len(l.Spans); n > 0 && l.Spans[n-1].State == history.SpanActive && now-l.Spans[n-1].To <= maxGap {
+		l.Spans[n-1].To = now
+		return
+	}
+	l.set(now, history.SpanActive, "")
+	l.end(now)
+}
+
 func (l *lane) endsLost() bool {
 	return len(l.Spans) > 0 && l.Spans[len(l.Spans)-1].State == history.SpanLost
 }
@@ -62,13 +73,58 @@ func selectLanes(all []*lane) (selected []*lane) {
 	return selected
 }
 
-// Lanes returns the course of the watches and leases, in the order of their first use.
-func (c *Checker) Lanes() (list []history.Lane) {
+// Lanes returns the course of the regular reads and writes, and then of the watches and leases in the order of their first use.
+func (c *Checker) Lanes() []history.Lane {
 	defer c.lock()()
-	for _, l := range selectLanes(c.lanes) {
-		shown := lane{Name: l.Name, Spans: slices.Clone(l.Spans)}
-		shown.end(c.now)
-		list = append(list, history.Lane(shown))
+	return gather(c, func(one *instance) (list []history.Lane) {
+		for _, l := range selectLanes(append(one.requestLanes(), one.joinedLanes()...)) {
+			shown := lane{Name: l.Name, Spans: slices.Clone(l.Spans)}
+			if !one.alone() {
+				shown.Name = fmt.Sprintf("#%d %s", one.number, l.Name)
+			}
+			shown.end(c.now)
+			list = append(list, history.Lane(shown))
+		}
+		return list
+	})
+}
+
+// joinedLanes returns the lanes of the watches and leases. The leases of one key share a lane, and one that was never used has none.
+func (c *instance) joinedLanes() (list []*lane) {
+	byName := map[string]*lane{}
+	for _, l := range c.lanes {
+		switch joined := byName[l.Name]; {
+		case l.Name == "":
+		case joined == nil:
+			byName[l.Name] = &lane{Name: l.Name, Spans: slices.Clone(l.Spans)}
+			list = append(list, byName[l.Name])
+		default:
+			for _, s := range l.Spans {
+				joined.end(s.From)
+				joined.set(s.From, s.State, s.Detail)
+				joined.end(s.To)
+			}
+		}
+	}
+	return list
+}
+
+// requestLanes returns a lane for each request of the routine. A test has no routine, so it gets one for each family that it has repeated.
+func (c *instance) requestLanes() (list []*lane) {
+	shown := c.distinctRequests()
+	if c.learned == 0 {
+		shown = c.sortedRequests(func(a activity, h *habit) bool { return a.isFamily && h.repeats >= minRepeats })
+	}
+	for _, a := range shown {
+		h := c.routine.habits[a]
+		l := &lane{Name: verbs[a.verb].does + " " + quote(h.prefix), Spans: slices.Clone(h.lane.Spans)}
+		if h.size > 1 {
+			l.Name += "…"
+		}
+		if h.regular && h.failure.count == 0 && c.isDue(h) && c.hasStopped(a, h) {
+			l.set(h.last+h.interval, history.SpanLost, "stopped")
+		}
+		list = append(list, l)
 	}
 	return list
 }

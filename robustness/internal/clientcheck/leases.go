@@ -21,6 +21,8 @@ type lease struct {
 	ttl  time.Duration
 	// extended is when it was last granted or renewed, and interval the longest time between two undisturbed renewals.
 	extended, interval time.Duration
+	// first is when it was first granted or renewed.
+	first time.Duration
 	// sent is the time of the latest renewal, or 0.
 	sent    time.Duration
 	revoked bool
@@ -30,10 +32,10 @@ type lease struct {
 
 func leaseName(id int64) string { return fmt.Sprintf("lease %x", id) }
 
-func (c *Checker) lease(id int64) *lease {
+func (c *instance) lease(id int64) *lease {
 	if c.leases[id] == nil {
 		makeRoom(c, c.leases, func(l *lease) bool { return !l.held(c.now) })
-		c.leases[id] = &lease{id: id, lane: c.newLane(leaseName(id))}
+		c.leases[id] = &lease{id: id, lane: c.newLane("")}
 	}
 	return c.leases[id]
 }
@@ -47,20 +49,21 @@ func (l *lease) held(now time.Duration) bool {
 func (l *lease) due() time.Duration { return l.extended + cmp.Or(l.interval, l.ttl/2) + jitter }
 
 func (l *lease) extend(now time.Duration, ttlSeconds int64) {
+	l.first = cmp.Or(l.first, now)
 	l.extended, l.ttl = now, time.Duration(ttlSeconds)*time.Second
 	l.lane.set(now, history.SpanActive, fmt.Sprintf("TTL %d s", ttlSeconds))
 	l.lane.end(now + l.ttl)
 }
 
-func (c *Checker) renewing(id int64) {
+func (c *instance) renewing(id int64) {
 	l := c.lease(id)
 	if l.sent != 0 && l.sent <= l.extended && c.lastHealed()+aftermath < l.extended {
 		l.interval = max(l.interval, c.now-l.extended)
 	}
-	l.sent = c.now
+	l.sent, l.lane.Name = c.now, cmp.Or(l.lane.Name, leaseName(id))
 }
 
-func (c *Checker) renewed(r *pb.LeaseKeepAliveResponse) {
+func (c *instance) renewed(r *pb.LeaseKeepAliveResponse) {
 	l, op := c.lease(r.ID), operation{relay.KeepAlive, leaseName(r.ID)}
 	if r.TTL <= 0 {
 		c.failed(op, l.sent, leaseNotFound)
@@ -72,12 +75,12 @@ func (c *Checker) renewed(r *pb.LeaseKeepAliveResponse) {
 	l.extend(c.now, r.TTL)
 }
 
-func (c *Checker) revoking(l *lease) {
+func (c *instance) revoking(l *lease) {
 	l.revoked = true
 	l.lane.end(c.now)
 }
 
 // expiredBy returns the fault that was active when the holder was due to renew the lease, or nil.
-func (c *Checker) expiredBy(l *lease) *Fault {
+func (c *instance) expiredBy(l *lease) *Fault {
 	return c.latest(func(f *Fault) bool { return l.sent != 0 && f.overlaps(l.extended, l.due()) })
 }

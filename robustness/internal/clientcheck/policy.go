@@ -48,8 +48,8 @@ func (s Selection) match(f finding) bool {
 	})
 }
 
-// fixedStart matches the words at the start of a quoted key, up to the first that may be a name or need quoting in a shell.
-var fixedStart = regexp.MustCompile(`^"([A-Za-z]*[/_.-])*([A-Za-z]+"$)?`)
+// fixedStart matches the start of a quoted key, up to the first part that may be a name or need quoting in a shell.
+var fixedStart = regexp.MustCompile(`^"([A-Za-z_.-]*/)*([A-Za-z_.-]+"$)?`)
 
 // silencer returns the value of --ignore that omits a finding, and all that would fail the run in its place.
 func (p Policy) silencer(f finding, all []finding) string {

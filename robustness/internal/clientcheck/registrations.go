@@ -29,6 +29,10 @@ type registration struct {
 	deleted time.Duration
 	fault   *Fault // the cause of the latest loss
 	waited  bool   // for a lock, when it was deleted
+	// unleased means that the key was lost because it was written without a lease.
+	unleased bool
+	// revision is that at which it last appeared, which orders the entries of a queue.
+	revision int64
 }
 
 func hash(value []byte) uint32 { return crc32.ChecksumIEEE(value) }
@@ -43,10 +47,18 @@ func (r *registration) resembles(other *registration) bool {
 
 // inQueue reports whether the key is an entry of etcd's locks or elections, which are named after their leases. r may be nil.
 func (r *registration) inQueue() bool {
-	return r != nil && r.lease != nil && !r.plain && strings.HasSuffix(r.key, fmt.Sprintf("%x", r.lease.id))
+	if r == nil || r.lease == nil || r.plain {
+		return false
+	}
+	return strings.HasSuffix(r.key, fmt.Sprintf("%x", r.lease.id)) || strings.HasSuffix(r.key, fmt.Sprint("/", r.lease.id))
 }
 
-func (c *Checker) registration(key string) *registration {
+// isQueueEntry reports whether a range is one key, which any instance has put into a queue.
+func (c *Checker) isQueueEntry(keys keyRange) bool {
+	return keys.single() && slices.ContainsFunc(c.instances, func(one *instance) bool { return one.registrations[keys.start].inQueue() })
+}
+
+func (c *instance) registration(key string) *registration {
 	if c.registrations[key] == nil {
 		makeRoom(c, c.registrations, func(r *registration) bool { return !r.exists() || r.lease.sent == 0 })
 		c.registrations[key] = &registration{key: key}
@@ -55,7 +67,7 @@ func (c *Checker) registration(key string) *registration {
 }
 
 // requested notes what an operation reveals about the purpose of keys, whether or not it succeeds.
-func (c *Checker) requested(op keyed, conditions []*pb.Compare) {
+func (c *instance) requested(op keyed, conditions []*pb.Compare) {
 	switch op := op.(type) {
 	case *pb.PutRequest:
 		locks := func(comparison *pb.Compare) bool {
@@ -75,7 +87,7 @@ func (c *Checker) requested(op keyed, conditions []*pb.Compare) {
 }
 
 // eachRegistration visits those in a range that exist or have existed.
-func (c *Checker) eachRegistration(keys keyRange, visit func(*registration)) {
+func (c *instance) eachRegistration(keys keyRange, visit func(*registration)) {
 	candidates := c.registrations
 	if keys.single() {
 		candidates = map[string]*registration{keys.start: c.registrations[keys.start]}
@@ -87,10 +99,21 @@ func (c *Checker) eachRegistration(keys keyRange, visit func(*registration)) {
 	}
 }
 
-func (c *Checker) keyWritten(kv *mvccpb.KeyValue) {
+func (c *instance) keyWritten(kv *mvccpb.KeyValue) {
 	key := string(kv.Key)
 	if r := c.registrations[key]; r != nil && r.exists() && r.lease.id == kv.Lease && r.value == hash(kv.Value) {
 		return // It may be the lab's write.
+	}
+	if kv.Lease != 0 && c.leases[kv.Lease] == nil && !c.alone() { // The lease belongs to another instance.
+		if r := c.registrations[key]; r != nil && r.exists() {
+			delete(c.registrations, key)
+			delete(c.routine.keys, key)
+		}
+		return
+	}
+	if r := c.registrations[key]; kv.Lease == 0 && r != nil && r.lease != nil && c.routine.keys[key] && len(c.faults) > 0 {
+		c.leaseOmitted(r)
+		return
 	}
 	if r := c.predecessor(key, kv.Lease != 0); r != nil {
 		delete(c.lost, r)
@@ -111,16 +134,28 @@ func (c *Checker) keyWritten(kv *mvccpb.KeyValue) {
 	if c.routine.contended && c.routine.keys[key] && r.deleted != 0 && r.lease.lock && r.value != hash(kv.Value) {
 		c.handOver(r.lease)
 	}
+	if !r.exists() {
+		r.revision = kv.ModRevision
+	}
 	if !r.exists() || r.lease.id != kv.Lease {
 		r.leased = c.now
 	}
-	r.lease, r.value, r.deleted, r.deleting = c.lease(kv.Lease), hash(kv.Value), 0, 0
+	r.lease, r.value, r.deleted, r.deleting, r.unleased = c.lease(kv.Lease), hash(kv.Value), 0, 0, false
 	r.lease.lock = r.lease.lock || !r.plain
 	r.lease.lane.Name = "lease of " + quote(key)
 }
 
+// leaseOmitted handles a key of the routine that was written without a lease. It is lost until it has one again.
+func (c *instance) leaseOmitted(r *registration) {
+	if !r.unleased {
+		r.unleased, r.deleted, r.fault = true, c.now, c.stoppedBy(c.now)
+		r.lease.lane.set(c.now, history.SpanLost, "written without a lease")
+	}
+	c.lost[r] = true
+}
+
 // predecessor returns the lost registration that a key brings back, or nil. Of several similar ones, that is a waiter, since a holder need not return.
-func (c *Checker) predecessor(key string, leased bool) (found *registration) {
+func (c *instance) predecessor(key string, leased bool) (found *registration) {
 	for r := range c.lost {
 		if r.key == key {
 			return r
@@ -132,7 +167,7 @@ func (c *Checker) predecessor(key string, leased bool) (found *registration) {
 	return found
 }
 
-func (c *Checker) keyDeleted(key string) {
+func (c *instance) keyDeleted(key string) {
 	r := c.registrations[key]
 	if r == nil || !r.exists() {
 		return
@@ -173,14 +208,14 @@ func (r *registration) precedes(other *registration) bool {
 }
 
 // inherit makes a key part of the routine in place of a registration that it replaces.
-func (c *Checker) inherit(r *registration, key string) {
+func (c *instance) inherit(r *registration, key string) {
 	if c.routine.keys[r.key] {
 		delete(c.routine.keys, r.key)
 		c.routine.keys[key] = true
 	}
 }
 
-func (c *Checker) anyRegistration(matches func(*registration) bool) bool {
+func (c *instance) anyRegistration(matches func(*registration) bool) bool {
 	for _, r := range c.registrations {
 		if matches(r) {
 			return true
@@ -190,15 +225,16 @@ func (c *Checker) anyRegistration(matches func(*registration) bool) bool {
 }
 
 // isExpiring reports whether a key of the routine may be about to be lost, because its renewals have not resumed after a fault.
-func (c *Checker) isExpiring(r *registration) bool {
+func (c *instance) isExpiring(r *registration) bool {
 	resumed := r.exists() && r.lease.sent != 0 && r.lease.extended > c.lastHealed() && c.now <= r.lease.due()
 	return c.routine.keys[r.key] && r.exists() && !resumed
 }
 
 // lockChanged reports whether a lock has passed to another holder at about a time, or has expired and has not been taken again.
-func (c *Checker) lockChanged(since time.Duration) bool {
+// Among several instances, the lab sees instead where the work has moved.
+func (c *instance) lockChanged(since time.Duration) bool {
 	for r := range c.lost {
-		if r.lease.lock && r.deleted >= since {
+		if c.alone() && r.lease.lock && r.deleted >= since {
 			return true
 		}
 	}
@@ -208,23 +244,23 @@ func (c *Checker) lockChanged(since time.Duration) bool {
 // handover lasts from the last renewal of a lock until it has passed to another holder.
 type handover struct{ from, to time.Duration }
 
-func (c *Checker) handOver(l *lease) {
+func (c *instance) handOver(l *lease) {
 	earlier := c.routine.handovers
 	c.routine.handovers = append(earlier[max(0, len(earlier)-maxOpen):], handover{l.extended, c.now})
 }
 
 // lockPassed reports whether a handover explains that something with an interval has last happened at a time.
-func (c *Checker) lockPassed(last, interval time.Duration) bool {
+func (c *instance) lockPassed(last, interval time.Duration) bool {
 	return slices.ContainsFunc(c.routine.handovers, func(h handover) bool { return h.from-interval-aftermath <= last && last <= h.to+pollInterval/2 })
 }
 
-func (c *Checker) lostRegistrations() (list []finding) {
+func (c *instance) lostRegistrations() (list []finding) {
 	for r := range c.lost {
 		replaces := func(other *registration) bool {
-			isNew := other.created > max(r.created, c.routine.learned) && other.plain == r.plain && !c.routine.keys[other.key]
+			isNew := other.created > max(r.created, c.learned) && other.plain == r.plain && !c.routine.keys[other.key]
 			return isNew && other.exists() && other.lease.held(c.now) && c.succeeds(other.activity(), r.activity())
 		}
-		if r.inQueue() && (!c.routine.keys[r.key] || c.isFull(r)) || c.anyRegistration(replaces) {
+		if r.inQueue() && (!c.routine.keys[r.key] || c.isFull(r)) || c.anyRegistration(replaces) || c.keyHasMoved(r) {
 			continue
 		}
 		how, outcome, remedy := "expired with "+leaseName(r.lease.id), "was never registered again", registrationRemedy
@@ -236,6 +272,9 @@ func (c *Checker) lostRegistrations() (list []finding) {
 		} else if r.lease.lock {
 			outcome = "its holder never took the lock again"
 		}
+		if r.unleased {
+			how, outcome = "was written without its lease", "so it would outlive the service"
+		}
 		list = append(list, finding{
 			rule: lostRegistration, key: quote(r.key), since: r.deleted, fault: r.fault, doubt: c.registrationDoubt(r),
 			evidence: fmt.Sprintf("the key %s %s at %s, and %s.", quote(r.key), how, seconds(r.deleted), outcome), remedy: remedy,
@@ -245,7 +284,7 @@ func (c *Checker) lostRegistrations() (list []finding) {
 }
 
 // isFull reports whether the queue of an entry has as many candidates as in the routine. Their keys do not tell who has replaced whom.
-func (c *Checker) isFull(r *registration) bool {
+func (c *instance) isFull(r *registration) bool {
 	missing := 0
 	for key, other := range c.registrations {
 		if other.resembles(r) && c.routine.keys[key] {
@@ -259,14 +298,15 @@ func (c *Checker) isFull(r *registration) bool {
 }
 
 // registrationDoubt returns why the application may be right not to register a key again, or "".
-func (c *Checker) registrationDoubt(r *registration) string {
+func (c *instance) registrationDoubt(r *registration) string {
 	regular := c.routine.keys[r.key]
 	switch {
+	case r.unleased:
 	case r.lease.lock && (!regular || !r.waited && c.anyRegistration(r.precedes)):
 		return "The lease may belong to a lock, which its former holder need not take again."
 	case (!regular || c.faultAt(r.deleted) == nil && c.expiredBy(r.lease) == nil) && (r.lease.revoked || r.deleting != 0):
 		return "The client also tried to remove the key, and may no longer need it."
-	case !regular && (c.routine.learned != 0 || r.lease.sent <= r.lease.extended):
+	case !regular && (c.learned != 0 || r.lease.sent <= r.lease.extended):
 		return notRoutineDoubt
 	}
 	return ""

@@ -32,6 +32,12 @@ func walk(request proto.Message, conditions []*pb.Compare, yield func(keyed, []*
 	return true
 }
 
+// comparesKey reports whether a request depends on the state of a key.
+func comparesKey(request proto.Message, key string) bool {
+	txn, _ := request.(*pb.TxnRequest)
+	return slices.ContainsFunc(txn.GetCompare(), func(comparison *pb.Compare) bool { return rangeOf(comparison).contains(key) })
+}
+
 // unwrap returns the message in a RequestOp or a ResponseOp, or nil.
 func unwrap(op proto.Message) proto.Message {
 	m := op.ProtoReflect()

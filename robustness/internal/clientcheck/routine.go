@@ -3,82 +3,111 @@ package clientcheck
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 )
 
-// routine is what the application did regularly before the first fault. It must do all of that again, also after a restart.
+// routine is what an instance did regularly before the first fault. It must do all of that again, also after a restart.
 type routine struct {
-	// began is the time of its first successful request, and learned that of the first fault, or 0 for a command that is not a service.
-	began, learned time.Duration
-	habits         map[activity]*habit
+	// began is the time of its first successful request, and succeeded that of its last.
+	began, succeeded time.Duration
+	habits           map[activity]*habit
 	// seen has the outline of everything that it did meanwhile, regularly or not.
 	seen map[activity]bool
-	// watches has the ranges that it kept watching, and whether it did so in a loop. keys has those that it kept alive.
-	watches map[keyRange]bool
+	// words has all words of those.
+	words map[string]bool
+	// watches has the ranges that it kept watching, and keys those that it kept alive.
+	watches map[keyRange]usualWatch
 	keys    map[string]bool
-	// contended means that one of those keys is a lock that another client wants. handovers has the latest times at which that got it.
+	// tenures has the locks among those keys that it held.
+	tenures []*tenure
+	// contended means that it is alone, and that one of its clients wants a lock of another. handovers has the latest times at which that
+	// client got it.
 	contended bool
 	handovers []handover
-	// succeeded is when any request last succeeded.
-	succeeded time.Duration
 }
 
-func newRoutine() routine {
-	return routine{habits: map[activity]*habit{}, seen: map[activity]bool{}, watches: map[keyRange]bool{}, keys: map[string]bool{}}
+// usualWatch describes a watch of the routine.
+type usualWatch struct {
+	// inLoop means that its watchers come and go, and watchers counts those that last.
+	inLoop   bool
+	watchers int
+	// hasParts means that there were also watches on some of its keys.
+	hasParts bool
 }
+
+func newRoutine() routine { return routine{habits: map[activity]*habit{}} }
 
 // maxListed bounds the keys that a sentence names.
 const maxListed = 3
 
-// Learn fixes the routine, and returns it as a clause such as `regularly reads "a"`, or "". Call it just before the first fault.
-func (c *Checker) Learn() string {
-	defer c.lock()()
+// survey derives the routine from the traffic so far.
+func (c *instance) survey() {
 	r := &c.routine
+	r.seen, r.watches, r.keys, r.tenures = map[activity]bool{}, map[keyRange]usualWatch{}, map[string]bool{}, nil
 	window := c.now - r.began
-	r.learned = c.now
-	subjects := map[verb][]string{}
-	for keys, w := range c.watches {
-		r.seen[w.activity().outline()] = true
-		if w.first != 0 && c.now-w.first >= window/2 && (w.live > 0 || c.now-w.closed < jitter) && len(r.watches) < maxOpen {
-			r.watches[keys] = w.closed != 0
-			w.queued = keys.single() && c.registrations[keys.start].inQueue()
-			subjects[watching] = append(subjects[watching], keys.String())
-		}
-	}
+	c.surveyWatches(window)
 	for key, k := range c.registrations {
 		r.seen[k.activity().outline()] = true
 		if k.exists() && k.lease.held(c.now) && c.now-k.leased >= window/2 && len(r.keys) < maxOpen {
 			r.keys[key] = true
-			subjects[renewing] = append(subjects[renewing], quote(key))
+			if c.holds(k) {
+				r.tenures = append(r.tenures, &tenure{lock: *k, late: map[activity]*lateness{}})
+			}
 		}
 	}
 	for a, h := range r.habits {
 		r.seen[a.outline()] = true
-		family := r.habits[a.family()]
-		fixedKeys := family != nil && family.size <= maxFamily && family.uses >= minRepeats*family.size
-		h.regular = h.recurs(c.now, window) && (h == family || h.repeats >= oftenRepeats || fixedKeys)
-		if a.verb == renewing && len(r.keys) > 0 { // The keys tell the leases apart.
-			delete(r.habits, a)
-		} else if h.regular {
-			subjects[a.verb] = append(subjects[a.verb], h.subject(a))
+		h.regular = h.recurs(c.now, window) && c.countsByItself(a, h)
+		if a == renewals && len(r.keys) > 0 { // The keys tell the leases apart.
+			h.regular = false
 		}
 	}
-	r.contended = c.anyRegistration(func(k *registration) bool { return r.keys[k.key] && c.isContended(k) })
-	var clauses []string
-	for _, v := range slices.Sorted(maps.Keys(subjects)) {
-		clauses = append(clauses, verbs[v].does+" "+enumerate(slices.Compact(slices.Sorted(slices.Values(subjects[v])))))
+	r.words = map[string]bool{}
+	for a := range r.seen {
+		for _, word := range a.words() {
+			r.words[word] = true
+		}
 	}
-	if len(clauses) == 0 {
-		return ""
+	r.contended = c.alone() && c.anyRegistration(func(k *registration) bool { return r.keys[k.key] && c.isContended(k) })
+	c.sampleUsage()
+}
+
+func (c *instance) surveyWatches(window time.Duration) {
+	lasting := map[*watch]int{}
+	for _, n := range c.conns {
+		for _, k := range n.calls {
+			for _, w := range k.watchers {
+				if c.now-w.sent >= window/2 && !k.hasDeadline {
+					lasting[w.watch]++
+				}
+			}
+		}
 	}
-	return "regularly " + strings.Join(clauses, "; ")
+	r := &c.routine
+	for keys, w := range c.watches {
+		r.seen[w.activity().outline()] = true
+		if w.first != 0 && c.now-w.first >= window/2 && (w.live > 0 || c.now-w.closed < jitter) && len(r.watches) < maxOpen {
+			usual := usualWatch{inLoop: w.closed != 0, watchers: lasting[w]}
+			for part := range c.watches {
+				usual.hasParts = usual.hasParts || part != keys && keys.covers(part)
+			}
+			r.watches[keys] = usual
+			w.queued = c.isQueueEntry(keys)
+		}
+	}
+}
+
+// countsByItself reports whether an activity is a family, or a key that does not just recur by chance within its family.
+func (c *instance) countsByItself(a activity, h *habit) bool {
+	family := c.routine.habits[a.family()]
+	fixedKeys := family != nil && family.size <= maxFamily && family.uses >= minRepeats*family.size
+	return a.isFamily || h.repeats >= oftenRepeats || fixedKeys
 }
 
 // isContended reports whether a key is a lock for which a client queues, waits, polls or competes.
-func (c *Checker) isContended(k *registration) bool {
+func (c *instance) isContended(k *registration) bool {
 	if k.inQueue() {
 		return c.anyRegistration(func(other *registration) bool { return other != k && k.precedes(other) })
 	}
@@ -88,7 +117,7 @@ func (c *Checker) isContended(k *registration) bool {
 }
 
 // carryOver returns the state of a new process, which has to take over the watches and the keys of the routine.
-func (c *Checker) carryOver() process {
+func (c *instance) carryOver() process {
 	next := newProcess()
 	for keys, w := range c.watches {
 		if c.isRegular(w) {
@@ -135,14 +164,14 @@ func (c *Checker) stoppedBy(due time.Duration) *Fault {
 	return cmp.Or(c.latest(func(f *Fault) bool { return f.began <= due }), c.faults[0])
 }
 
-// Started reports whether a request of the application itself has succeeded.
-func (c *Checker) Started() bool {
+// Started reports whether a request of an instance has succeeded, other than one of a command-line tool.
+func (c *Checker) Started(instance int) bool {
 	defer c.lock()()
-	return c.lastSuccess() != 0
+	return c.instances[instance].lastSuccess() != 0
 }
 
 // lastSuccess returns when a request of the application itself last succeeded, or 0.
-func (c *Checker) lastSuccess() time.Duration {
+func (c *instance) lastSuccess() time.Duration {
 	last := c.routine.succeeded
 	for _, n := range c.conns {
 		if n.lonePut != 0 && c.now-n.lonePut > jitter {
@@ -152,9 +181,13 @@ func (c *Checker) lastSuccess() time.Duration {
 	return last
 }
 
-// Idle reports whether nothing shows that the application has used the cluster since the last fault. A finding that is ignored excuses that.
+// Idle reports whether nothing shows that some instance has used the cluster since the last fault. A finding that is ignored excuses that.
 func (c *Checker) Idle() bool {
 	defer c.lock()()
+	return slices.ContainsFunc(c.instances, (*instance).idle)
+}
+
+func (c *instance) idle() bool {
 	for _, w := range c.watches {
 		if w.live > 0 {
 			return false
@@ -166,6 +199,10 @@ func (c *Checker) Idle() bool {
 // Undecided reports whether time alone may still bring a finding: a key is about to expire, or a request is not yet due.
 func (c *Checker) Undecided() bool {
 	defer c.lock()()
+	return slices.ContainsFunc(c.instances, (*instance).undecided)
+}
+
+func (c *instance) undecided() bool {
 	for a, h := range c.routine.habits {
 		failing := h.last != 0 && h.failure.last > c.lastHealed() && c.now-h.failure.last < pollInterval && h.failure.cause != conflict
 		if (failing && h.failure.count < minRepeats || c.hasStopped(a, h) && !c.isDue(h)) && !c.policy.Ignore.match(c.explain(a, h)) {
@@ -177,5 +214,5 @@ func (c *Checker) Undecided() bool {
 			return true
 		}
 	}
-	return c.anyRegistration(c.isExpiring)
+	return c.anyRegistration(c.isExpiring) || slices.ContainsFunc(c.routine.tenures, c.maySplit)
 }

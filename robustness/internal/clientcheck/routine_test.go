@@ -27,7 +27,7 @@ func (w *world) repeat(times int, steps ...func()) {
 // learn runs steps every second for half a minute, and fixes the routine.
 func (w *world) learn(steps ...func()) string {
 	w.repeat(30, steps...)
-	return w.Learn()
+	return w.Learn().Text
 }
 
 // keepUp runs steps every second from now on.
@@ -69,7 +69,7 @@ func TestRegularRequests(t *testing.T) {
 		"resumes after many exits": {"restarted?", func(w *world) {
 			w.learn(w.poll("a"))
 			w.fault()
-			w.repeat(15, func() { w.Exited("exited") })
+			w.repeat(15, func() { w.Exited(0, "exited") })
 			w.keepUp(w.poll("a"))
 		}},
 		"dies":     {"stopped-requests", func(w *world) { w.learn(w.poll("a")); w.fault() }},
@@ -82,7 +82,7 @@ func TestRegularRequests(t *testing.T) {
 		}},
 		"one of two dies":      {"stopped-requests", func(w *world) { w.learn(w.poll("c/a"), w.poll("c/b")); w.fault(); w.keepUp(w.poll("c/b")) }},
 		"survives only one":    {"stopped-requests", func(w *world) { w.learn(w.poll("a")); w.fault(); w.get("a"); w.fault() }},
-		"dies with a restart":  {"stopped-requests restarted?", func(w *world) { w.learn(w.poll("a")); w.fault(); w.Exited("exited") }},
+		"dies with a restart":  {"stopped-requests restarted?", func(w *world) { w.learn(w.poll("a")); w.fault(); w.Exited(0, "exited") }},
 		"slow":                 {"slow-recovery?", func(w *world) { w.learn(w.poll("a")); w.fault(reject(w)); w.wait(12); w.keepUp(w.poll("a")) }},
 		"always loses its CAS": {"stopped-requests", func(w *world) { w.learn(cas(w, true)); w.fault(); w.repeat(20, cas(w, false)) }},
 		"loses one CAS":        {"", func(w *world) { w.learn(cas(w, true)); w.fault(); w.keepUp(cas(w, true), cas(w, false)) }},
@@ -145,15 +145,27 @@ func TestRegularWatches(t *testing.T) {
 		w.Heal()
 	}
 	stories{
-		"closed":                       {"dead-watch", func(w *world) { w.fault(watch(w).close) }},
-		"closed when silent":           {"dead-watch", func(w *world) { c := watch(w); w.fault(c.silence, c.close) }},
-		"closed and reopened":          {"", func(w *world) { w.fault(watch(w).close); w.watch("a/", 2) }},
-		"replaced":                     {"", func(w *world) { w.fault(watch(w).close); w.watch("a/b", 2) }},
+		"closed":              {"dead-watch", func(w *world) { w.fault(watch(w).close) }},
+		"closed when silent":  {"dead-watch", func(w *world) { c := watch(w); w.fault(c.silence, c.close) }},
+		"closed and reopened": {"", func(w *world) { w.fault(watch(w).close); w.watch("a/", 2) }},
+		"replaced":            {"", func(w *world) { w.fault(watch(w).close); w.watch("a/b", 2) }},
+		"short watches on its keys go on": {"dead-watch", func(w *world) {
+			job := w.series(func(key string) { w.watch(key, 0).close() }, "a/%d")
+			c := w.watch("a/", 0)
+			w.learn(job)
+			w.fault(c.compact)
+			w.keepUp(job)
+		}},
+		"one of two on the same keys": {"dead-watch", func(w *world) {
+			first, second := w.watch("a/", 0), watch(w)
+			w.fault(first.reset, second.reset)
+			w.watch("a/", 2)
+		}},
 		"waited for an event":          {"dead-watch?", func(w *world) { c := watch(w); w.fault(func() { event(c) }, c.close) }},
 		"only polls":                   {"dead-watch", func(w *world) { w.fault(watch(w).reset); w.repeat(20, w.poll("a/")) }},
 		"lists, and no more":           {"dead-watch", func(w *world) { w.fault(watch(w).compact); w.write("a/1"); w.get("a/") }},
 		"only at startup":              {"", func(w *world) { w.watch("a/", 0).close(); w.learn(); w.fault() }},
-		"not after a restart":          {"dead-watch restarted?", func(w *world) { w.fault(watch(w).close); w.Exited("exited") }},
+		"not after a restart":          {"dead-watch restarted?", func(w *world) { w.fault(watch(w).close); w.Exited(0, "exited") }},
 		"stays when cut off":           {"stale-watch?", func(w *world) { watch(w); isolate(w) }},
 		"checks when cut off":          {"", func(w *world) { watch(w); isolate(w, w.poll("a/")) }},
 		"leaves when cut off":          {"", func(w *world) { isolate(w, watch(w).close); w.watch("a/", 2) }},
@@ -162,7 +174,7 @@ func TestRegularWatches(t *testing.T) {
 		"only one of two after a restart": {"dead-watch restarted?", func(w *world) {
 			w.watch("b/", 0)
 			watch(w)
-			w.fault(func() { w.Exited("exited") })
+			w.fault(func() { w.Exited(0, "exited") })
 			w.watch("a/", 0)
 		}},
 		"a loop ends": {"dead-watch", func(w *world) { w.watch("a/", 0).close(); c := watch(w); w.fault(func() { event(c) }, c.close) }},
@@ -212,8 +224,21 @@ func TestRegularKeys(t *testing.T) {
 	}
 	status := func(w *world) func() { return func() { w.write("status") } }
 	stories{
-		"renewals just stop": {"lost-registration", func(w *world) { hold(w, w.put, "s/1"); lose(w, "s/1") }},
-		"registered again":   {"", func(w *world) { hold(w, w.put, "s/1"); lose(w, "s/1"); w.put("s/2", 2) }},
+		"renewals just stop":     {"lost-registration", func(w *world) { hold(w, w.put, "s/1"); lose(w, "s/1") }},
+		"registered again":       {"", func(w *world) { hold(w, w.put, "s/1"); lose(w, "s/1"); w.put("s/2", 2) }},
+		"back without its lease": {"lost-registration", func(w *world) { hold(w, w.put, "s/1"); lose(w, "s/1"); w.write("s/1") }},
+		"overwritten without its lease": {"lost-registration", func(w *world) {
+			hold(w, w.put, "s/1")
+			w.fault(func() { w.write("s/1") })
+			w.keepUp(w.renew(1))
+		}},
+		"leased after a placeholder": {"", func(w *world) { hold(w, w.put, "s/1"); lose(w, "s/1"); w.write("s/1"); w.put("s/1", 2) }},
+		"writes without its lock": {"split-brain?", func(w *world) {
+			hold(w, w.acquire, "lock", status(w))
+			w.fault(func() { w.expire("lock"); w.repeat(4, status(w)) })
+			w.acquire("lock", 2)
+			w.keepUp(status(w), w.renew(2))
+		}},
 		"lost again under its new name": {"lost-registration", func(w *world) {
 			hold(w, w.put, "s/1")
 			lose(w, "s/1")
@@ -234,10 +259,10 @@ func TestRegularKeys(t *testing.T) {
 			w.begin("deleterange", &pb.DeleteRangeRequest{Key: []byte("s/1")})
 			w.commit(mvccpb.DELETE, &mvccpb.KeyValue{Key: []byte("s/1")})
 		}},
-		"a new process resumes the lease": {"restarted?", func(w *world) { hold(w, w.put, "s/1"); w.fault(func() { w.Exited("exited") }); w.hold(1) }},
+		"a new process resumes the lease": {"restarted?", func(w *world) { hold(w, w.put, "s/1"); w.fault(func() { w.Exited(0, "exited") }); w.hold(1) }},
 		"a new process does not": {"lost-registration restarted?", func(w *world) {
 			hold(w, w.put, "s/1")
-			w.fault(func() { w.Exited("exited") })
+			w.fault(func() { w.Exited(0, "exited") })
 			w.expire("s/1")
 		}},
 		"replaced early, and then lost": {"lost-registration", func(w *world) {
@@ -309,24 +334,20 @@ func TestTheLaterFaultIsBlamedForALease(t *testing.T) {
 
 func TestAFailureIsCertainOnlyAfterTheRecovery(t *testing.T) {
 	const recovery = 20 * time.Second
-	for failOn, want := range map[string]bool{"": false, "watch-gap:b": false, "slow-recovery": true} {
-		w := newWorld()
-		w.policy.FailOn, _ = Select(strings.Fields(failOn))
-		w.fault(w.watch("a/", 0).reset)
-		w.wait(15)
-		early := w.Failed(recovery)
-		w.fault(func() { w.wait(60) })
-		w.wait(15)
-		afterOutage := w.Failed(recovery)
-		w.wait(6)
-		if early || afterOutage || !w.Failed(recovery) {
-			t.Errorf("certain after 15 s: %t, 15 s after another fault: %t, after 21 s: %t", early, afterOutage, w.Failed(recovery))
-		}
-		w.watch("a/", 2)
-		w.wait(3)
-		if got := w.Failed(recovery); got != want {
-			t.Errorf("with --fail-on %q, a slow recovery fails: %t", failOn, got)
-		}
+	w := newWorld()
+	w.fault(w.watch("a/", 0).reset)
+	w.wait(15)
+	early := w.Overdue(recovery)
+	w.fault(func() { w.wait(60) })
+	w.wait(15)
+	afterOutage := w.Overdue(recovery)
+	w.wait(6)
+	if early || afterOutage || !w.Overdue(recovery) {
+		t.Errorf("certain after 15 s: %t, 15 s after another fault: %t, after 21 s: %t", early, afterOutage, w.Overdue(recovery))
+	}
+	w.watch("a/", 2)
+	if w.wait(3); w.Overdue(recovery) {
+		t.Error("it is still overdue after a late recovery")
 	}
 }
 
@@ -337,10 +358,10 @@ func TestPutsOfACommandLineToolProveNothing(t *testing.T) {
 	c.event(relay.Event{Kind: relay.Began, Method: "put"})
 	c.send(&pb.PutRequest{Key: []byte("a")})
 	c.receive(&pb.PutResponse{Header: w.header()})
-	if !w.Idle() || w.Started() {
+	if !w.Idle() || w.Started(0) {
 		t.Error("the put counts at once")
 	}
-	if w.wait(2); w.Idle() || !w.Started() {
+	if w.wait(2); w.Idle() || !w.Started(0) {
 		t.Error("the put does not count, although its connection stays open")
 	}
 	if c.close(); !w.Idle() {
@@ -431,5 +452,46 @@ func TestAFailureNamesWhatSilencesIt(t *testing.T) {
 		if list := w.Findings(0); len(list) != 1 || !strings.HasSuffix(list[0].Remedy, "--ignore "+want+".") {
 			t.Errorf("%s: got %+v", key, list)
 		}
+	}
+}
+
+func TestNoWritesIsAdvisedOnlyIfTheLabsWriteCouldBeTheCause(t *testing.T) {
+	for name, test := range map[string]struct {
+		stop    func(client)
+		advised bool
+	}{
+		"it closes its watch at the event": {client.close, true},
+		"a compaction ends its watch":      {client.compact, false},
+		"it closes its watch much later":   {func(c client) { c.wait(20); c.close() }, false},
+	} {
+		w := newWorld()
+		w.write("a/own")
+		w.watch("a/", 0).close()
+		c := w.watch("a/", 0)
+		w.learn()
+		w.fault(func() {
+			w.commit(mvccpb.PUT, &mvccpb.KeyValue{Key: []byte("a/own")})
+			w.Rewrote("a/own")
+			c.receive(&pb.WatchResponse{Events: []*mvccpb.Event{{Kv: &mvccpb.KeyValue{Key: []byte("a/own"), ModRevision: w.revision}}}})
+			test.stop(c)
+		})
+		w.wait(30)
+		if list := w.Findings(0); len(list) != 1 || strings.Contains(list[0].Remedy, "--no-writes") != test.advised {
+			t.Errorf("%s: got %+v", name, list)
+		}
+	}
+}
+
+func TestReadsAndWritesHaveLanes(t *testing.T) {
+	w := newWorld()
+	w.learn(w.poll("config"), func() { w.write("status") })
+	w.fault(func() { w.beginGet("config").end("no leader"); w.wait(5) })
+	w.repeat(10, w.poll("config"))
+	var got []string
+	for _, l := range w.Lanes() {
+		got = append(got, fmt.Sprint(l.Name, " ends ", l.Spans[len(l.Spans)-1].State))
+	}
+	if want := `reads "config" ends active, writes "status" ends lost`; strings.Join(got, ", ") != want {
+		t.Errorf("got %q, want %s", got, want)
 	}
 }

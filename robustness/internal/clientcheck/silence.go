@@ -10,7 +10,6 @@ import (
 // This file has the faults that a client can notice only by itself: a dead connection, and a member that is cut off.
 
 const (
-	keepaliveRemedy = "Enable gRPC keepalives, or set a timeout and reconnect after it. TCP keepalives do not detect a hung member or proxy."
 	// A dead connection is still in use if minTimeouts requests have timed out on it, the last one within inUseFor.
 	minTimeouts, inUseFor = 5, 20 * time.Second
 	// minIsolation allows for the time that a member takes to end the watches that require a leader.
@@ -27,7 +26,7 @@ type silence struct {
 	lastAt   time.Duration
 }
 
-func (c *Checker) silenced(n *conn) {
+func (c *instance) silenced(n *conn) {
 	n.silence = &silence{since: c.now, fault: c.faultAt(c.now)}
 	for _, k := range n.calls {
 		for _, w := range k.allWatchers() {
@@ -39,11 +38,19 @@ func (c *Checker) silenced(n *conn) {
 
 // deadCause explains a call on a dead connection.
 func (n *conn) deadCause() cause {
-	return cause{what: "went silent on a dead connection to " + n.member, remedy: keepaliveRemedy, fault: n.silence.fault, root: deadRoot}
+	return cause{what: "went silent on a dead connection to " + n.member, remedy: n.deadRemedy(), fault: n.silence.fault, root: deadRoot}
+}
+
+func (n *conn) deadRemedy() string {
+	remedy := "Enable gRPC keepalives, or set a timeout and reconnect after it."
+	if n.json {
+		remedy = "Set a timeout on each request and watch, and reconnect after it."
+	}
+	return remedy + " TCP keepalives do not detect a hung member or proxy."
 }
 
 // abandoned handles a call that the client has closed.
-func (c *Checker) abandoned(k *call) {
+func (c *instance) abandoned(k *call) {
 	if s := k.conn.silence; s != nil && k.method != relay.Watch {
 		s.timeouts++
 		s.last, s.lastAt = k.operation, c.now
@@ -51,7 +58,7 @@ func (c *Checker) abandoned(k *call) {
 }
 
 // deadConnections reports the connections that still get requests, as in a pool, and the requests that wait on one without a deadline.
-func (c *Checker) deadConnections() (list []finding) {
+func (c *instance) deadConnections() (list []finding) {
 	for _, n := range c.conns {
 		s := n.silence
 		if s == nil {
@@ -59,7 +66,7 @@ func (c *Checker) deadConnections() (list []finding) {
 		}
 		if s.timeouts >= minTimeouts && c.now-s.lastAt < inUseFor {
 			list = append(list, finding{
-				rule: deadConnection, key: s.last.key, since: s.since, fault: s.fault, root: deadRoot, remedy: keepaliveRemedy,
+				rule: deadConnection, key: s.last.key, since: s.since, fault: s.fault, root: deadRoot, remedy: n.deadRemedy(),
 				evidence: fmt.Sprintf("a connection to %s has been dead since %s, and is still in use. A %s was timeout number %d on it.",
 					n.member, seconds(s.since), s.last, s.timeouts),
 			})
@@ -78,10 +85,10 @@ func (s *silence) suspect(now time.Duration) bool {
 	return s != nil && s.timeouts > 0 && s.timeouts < minTimeouts && now-s.lastAt < inUseFor
 }
 
-func (c *Checker) hungRequest(k *call) finding {
+func (c *instance) hungRequest(k *call) finding {
 	since := max(k.began, k.conn.silence.since)
 	f := finding{
-		rule: deadConnection, key: k.key, since: since, fault: k.conn.silence.fault, root: deadRoot, remedy: keepaliveRemedy,
+		rule: deadConnection, key: k.key, since: since, fault: k.conn.silence.fault, root: deadRoot, remedy: k.conn.deadRemedy(),
 		evidence: fmt.Sprintf("a %s has waited on a dead connection to %s since %s.", k.operation, k.conn.member, seconds(since)),
 	}
 	if a := c.attempts[k.operation]; a != nil && a.succeeded > since {
@@ -91,7 +98,7 @@ func (c *Checker) hungRequest(k *call) finding {
 }
 
 // recordStaleWatches reports the watches that have sat out the isolation of their member.
-func (c *Checker) recordStaleWatches(f *Fault) {
+func (c *instance) recordStaleWatches(f *Fault) {
 	for _, n := range c.conns {
 		if n.member != f.Isolated || c.now-f.began < minIsolation {
 			continue

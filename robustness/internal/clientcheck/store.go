@@ -39,12 +39,21 @@ func newStore() store { return store{reads: map[keyRange]read{}} }
 // Revision returns the latest revision that Commit has reported.
 func (c *Checker) Revision() int64 {
 	defer c.lock()()
-	return c.store.revision
+	return c.instances[0].store.revision
 }
 
 // Commit reports the events of whole revisions, in order, from a watch that started at a revision. It ignores those that it already has.
 func (c *Checker) Commit(start int64, events []*mvccpb.Event) {
 	defer c.lock()()
+	for _, one := range c.instances {
+		one.commit(start, events)
+	}
+	for _, one := range c.instances {
+		one.updateTenures(events)
+	}
+}
+
+func (c *instance) commit(start int64, events []*mvccpb.Event) {
 	s := &c.store
 	known := s.revision
 	if start > known+1 { // The lab's watch was compacted, and may have missed the return of a key.

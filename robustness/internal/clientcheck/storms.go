@@ -70,7 +70,7 @@ type streak struct {
 	waiting []time.Duration
 }
 
-func (c *Checker) attemptsOf(op operation) *attempts {
+func (c *instance) attemptsOf(op operation) *attempts {
 	if c.attempts[op] == nil {
 		makeRoom(c, c.attempts, func(a *attempts) bool { return a.successes.peak < stormFactor })
 		c.attempts[op] = new(attempts)
@@ -78,7 +78,7 @@ func (c *Checker) attemptsOf(op operation) *attempts {
 	return c.attempts[op]
 }
 
-func (c *Checker) succeeded(op operation) {
+func (c *instance) succeeded(op operation) {
 	a := c.attemptsOf(op)
 	a.succeeded, a.streak = c.now, streak{}
 	a.successes.add(c.now)
@@ -96,7 +96,7 @@ func (a *attempts) surging() bool {
 }
 
 // failed handles an attempt that was sent at a time, and has failed now.
-func (c *Checker) failed(op operation, sent time.Duration, reason string) {
+func (c *instance) failed(op operation, sent time.Duration, reason string) {
 	if reason == redirect {
 		return
 	}
@@ -118,7 +118,7 @@ func (c *Checker) failed(op operation, sent time.Duration, reason string) {
 	}
 }
 
-func (c *Checker) checkStreak(op operation, a *attempts, reason string) {
+func (c *instance) checkStreak(op operation, a *attempts, reason string) {
 	s, usual, callers := a.streak, a.successes.peak, 1
 	if u := c.usage["connections"]; op.method == connect && u != nil { // Each request or old connection may need a new one.
 		usual, callers = c.requests.peak, max(u.peak, 1)
@@ -145,7 +145,7 @@ func (c *Checker) checkStreak(op operation, a *attempts, reason string) {
 }
 
 // busyLoops reports requests that succeed, but far more often than before the faults.
-func (c *Checker) busyLoops() (list []finding) {
+func (c *instance) busyLoops() (list []finding) {
 	for op, a := range c.attempts {
 		a.successes.advance(c.now)
 		if a.surging() {

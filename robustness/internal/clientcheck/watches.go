@@ -28,7 +28,9 @@ type watch struct {
 	limited bool
 	// first is when a watcher was first created, delivered when one first had an event, and closed when the client last closed one.
 	first, delivered, closed time.Duration
-	interruption             *interruption
+	// muted is when a watcher last stopped working, for any reason.
+	muted        time.Duration
+	interruption *interruption
 }
 
 // watcher is one create request on a stream.
@@ -49,7 +51,7 @@ func (k *call) allWatchers() []*watcher {
 	return slices.AppendSeq(slices.Clone(k.creating), maps.Values(k.watchers))
 }
 
-func (c *Checker) watchRequest(k *call, r *pb.WatchRequest) {
+func (c *instance) watchRequest(k *call, r *pb.WatchRequest) {
 	if cancel := r.GetCancelRequest(); cancel != nil && k.watchers[cancel.WatchId] != nil {
 		c.closeWatcher(k.watchers[cancel.WatchId])
 		delete(k.watchers, cancel.WatchId)
@@ -72,7 +74,7 @@ func (c *Checker) watchRequest(k *call, r *pb.WatchRequest) {
 	}
 }
 
-func (c *Checker) watchResponse(k *call, r *pb.WatchResponse) {
+func (c *instance) watchResponse(k *call, r *pb.WatchResponse) {
 	if r.Created && len(k.creating) > 0 {
 		w := k.creating[0]
 		k.creating = k.creating[1:]
@@ -100,11 +102,17 @@ func (c *Checker) watchResponse(k *call, r *pb.WatchResponse) {
 	case len(r.Events) > 0:
 		w.next = max(w.next, r.Events[len(r.Events)-1].GetKv().GetModRevision()+1)
 		w.delivered = cmp.Or(w.delivered, c.now)
+		for _, e := range r.Events {
+			if own, ok := c.written[string(e.Kv.GetKey())]; ok && e.Kv.GetModRevision() > own.revision {
+				own.heard = c.now
+				c.written[string(e.Kv.GetKey())] = own
+			}
+		}
 		c.resolve(w.watch)
 	}
 }
 
-func (c *Checker) created(w *watcher, revision int64) {
+func (c *instance) created(w *watcher, revision int64) {
 	c.settle(w.watch)
 	start := w.request.StartRevision
 	if start <= 0 {
@@ -122,7 +130,7 @@ func (c *Checker) created(w *watcher, revision int64) {
 }
 
 // canceled handles a watcher that the server has closed or rejected.
-func (c *Checker) canceled(w *watcher, r *pb.WatchResponse) {
+func (c *instance) canceled(w *watcher, r *pb.WatchResponse) {
 	reason := errorMessage(r.CancelReason)
 	if r.CompactRevision != 0 {
 		reason = compacted
@@ -132,25 +140,25 @@ func (c *Checker) canceled(w *watcher, r *pb.WatchResponse) {
 }
 
 // mute stops counting a watcher as live.
-func (w *watcher) mute() {
+func (w *watcher) mute(now time.Duration) {
 	if w.created {
-		w.created = false
+		w.created, w.muted = false, now
 		w.live--
 	}
 }
 
 // breakWatcher ends a watcher against the client's will.
-func (c *Checker) breakWatcher(w *watcher, why cause) {
+func (c *instance) breakWatcher(w *watcher, why cause) {
 	w.open--
 	c.interrupt(w, why)
 }
 
 // closeWatcher ends a watcher at the client's request.
-func (c *Checker) closeWatcher(w *watcher) {
+func (c *instance) closeWatcher(w *watcher) {
 	w.open--
 	if w.created {
 		w.closed = c.now
-		w.mute()
+		w.mute(c.now)
 		c.resolve(w.watch)
 	} else if i := w.interruption; i != nil {
 		i.closed = true

@@ -14,6 +14,8 @@ import (
 type write struct {
 	revision int64
 	value    uint32 // a hash
+	// heard is when a watch last delivered a later version.
+	heard time.Duration
 }
 
 // lostWrite is a committed write whose response the client has not received.
@@ -26,7 +28,7 @@ type lostWrite struct {
 	conflict time.Duration
 }
 
-func (c *Checker) responseLost(request proto.Message, e effects) {
+func (c *instance) responseLost(request proto.Message, e effects) {
 	if len(e.puts) == 0 {
 		return
 	}
@@ -37,10 +39,10 @@ func (c *Checker) responseLost(request proto.Message, e effects) {
 }
 
 // acknowledged compares a request that has succeeded with the last lost write.
-func (c *Checker) acknowledged(request proto.Message, e effects) {
+func (c *instance) acknowledged(request proto.Message, e effects) {
 	for _, put := range e.puts {
 		makeRoom(c, c.written, func(write) bool { return true })
-		c.written[string(put.Key)] = write{e.revision, hash(put.Value)}
+		c.written[string(put.Key)] = write{revision: e.revision, value: hash(put.Value)}
 	}
 	w := c.lostWrite
 	if w == nil || c.now-w.at > slowAfter {

@@ -35,7 +35,8 @@ type Supervisor struct {
 	orders, result *os.File
 }
 
-// Start starts the supervisor of a directory and a command, but not the command itself. Without a command, Run must not be called.
+// Start starts the supervisor of a directory and a command, but not the command itself. Either may be empty; without a
+// command, Run must not be called.
 func Start(dir string, command, env []string) (*Supervisor, error) {
 	self, err := os.Executable()
 	if err != nil {
