@@ -142,6 +142,51 @@ func TestFrozenMemberServes(t *testing.T) {
 	}
 }
 
+// The leader takes a snapshot before it knows whether the frozen member has received the last entries.
+func TestFrozenMemberServesAfterTheLeaderTruncatesItsLog(t *testing.T) {
+	t.Parallel()
+	for name, write := range map[string]func(t *testing.T, c *freezer, leader, frozen, other *Member){
+		"a new leader has no receipt yet": func(t *testing.T, c *freezer, _, frozen, other *Member) {
+			c.network.DelayFunc(func(from, _ string) time.Duration {
+				if from == c.ports[c.indexOf(frozen)].address {
+					return 50 * latency
+				}
+				return latency
+			})
+			defer c.network.Delay(latency)
+			other.Node.TransferLeader(other.ID)
+			NewWithT(t).Eventually(other.Node.Leader, soon, latency).Should(Equal(other.ID))
+			other.putUntilTruncation(t)
+		},
+		"the appends of a feed are lost": func(t *testing.T, c *freezer, leader, frozen, _ *Member) {
+			c.isolate(c.indexOf(frozen))
+			defer c.heal()
+			leader.putUntilTruncation(t)
+		},
+	} {
+		runSimulated(t, name, func(t *testing.T) {
+			c := newFreezer(t, 0, func(cfg *config.Config) { cfg.Raft.SnapshotCount, cfg.Raft.SnapshotCatchupEntries = 3, 1 })
+			leader, frozen := c.leaderAndFollower(t)
+			other := c.members[3-c.indexOf(leader)-c.indexOf(frozen)]
+			c.freeze(t, frozen)
+			frozen.servesPromptly(t, 1)
+			NewWithT(t).Eventually(frozen.reasons, soon).Should(ContainElement(health.ErrDiskStalled))
+
+			write(t, c, leader, frozen, other)
+			noError(t, frozen.ReadIndex(soonCtx(t)))
+			frozen.servesPromptly(t, 20)
+		})
+	}
+}
+
+// putUntilTruncation writes until m has saved a snapshot that covers several of those writes.
+func (m *Member) putUntilTruncation(t *testing.T) {
+	t.Helper()
+	for index := m.Node.Commit() + 3; m.lastSnapshot() < index || m.takingSnapshot(); {
+		m.put(t, "k", "v")
+	}
+}
+
 func TestFrozenLeaderServesWhileItStepsAside(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		w, c := NewWithT(t), newFreezer(t, 0, nil)

@@ -54,6 +54,7 @@ func newRequestLayer(ctx context.Context, b baseLayer, d dataLayer, c consensusL
 	releases := newMixedPeers(ctx, b, d, c, proposer.Dialect)
 	positions := snapshotter.Peers{
 		IDs: c.Topology.Others, Status: c.Node.Status, ActiveSince: c.transport.ActiveSince, Committed: d.Fence.Committed,
+		FeedPositions: c.Node.FeedPositions, Silence: c.Node.Silence,
 	}
 	snapshots := newSnapshotter(b, d, c, positions)
 	kept := snapshotter.Retention{
@@ -146,7 +147,8 @@ func newSnapshotter(b baseLayer, d dataLayer, c consensusLayer, positions snapsh
 		Node: snapshotNode{c.Node, d.Fence}, Store: d.Store, Log: d.dir.Log, WAL: d.dir.WAL, Snaps: d.dir.Snaps,
 		AfterBytes: b.shares.SnapshotAfterBytes, CatchupBytes: b.shares.CatchupBytes, StallBytes: b.shares.StallBytes,
 		SegmentBytes: cmp.Or(d.dir.WALOptions.SegmentBytes, wal.DefaultSegmentBytes),
-		Transmit:     c.transport.SendSnapshot, OnRelease: d.dir.FreeSpace, Lacks: positions.FollowerLacks,
+		Transmit:     c.transport.SendSnapshot, OnRelease: d.dir.FreeSpace,
+		Lacks: positions.FollowerLacks, ResumePoints: positions.ResumePoints,
 	}
 }
 

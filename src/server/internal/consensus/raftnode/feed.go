@@ -29,6 +29,7 @@ var (
 //
 // It begins with a receipt. Once the receipts have stopped, it ends when raft has reached its position, so that nothing is sent twice.
 type feed struct {
+	held   uint64             // the last entry that the follower is known to have
 	sent   uint64             // the last entry that was sent
 	commit uint64             // the highest index that the follower can have committed from those appends
 	window *tracker.Inflights // the appends after the last receipt or acknowledgement
@@ -54,7 +55,20 @@ func (f *feed) record(m *raftpb.Message) {
 // received notes that the follower has the log up to index.
 func (f *feed) received(index uint64) {
 	f.window.FreeLE(index)
-	f.sent = max(f.sent, index)
+	f.held, f.sent = max(f.held, index), max(f.sent, index)
+}
+
+// FeedPositions returns the index to which each feed would go back if its appends were lost. It omits followers that have been silent
+// for an election timeout.
+func (n *Node) FeedPositions() []uint64 {
+	return call(n, func(c *core) (positions []uint64) {
+		for to, f := range c.feeds {
+			if c.ticks-max(c.respondedAt[to], c.termBegan) < c.cfg.ElectionTicks {
+				positions = append(positions, f.held)
+			}
+		}
+		return positions
+	})
 }
 
 // noteReceipt keeps a follower's response for updateFeeds, if it concerns a feed. Raft's progress includes appends that are not
@@ -140,7 +154,7 @@ func (c *core) startFeed(receipt *raftpb.Message) {
 	}
 	rareFeedRestart.ReachIf(old != nil)
 	f := &feed{
-		sent: start, commit: receipt.GetCommit(), start: start, startTick: c.ticks, wentBack: receipt.GetReject(), wanted: true,
+		held: start, sent: start, commit: receipt.GetCommit(), start: start, startTick: c.ticks, wentBack: receipt.GetReject(), wanted: true,
 		window: tracker.NewInflights(maxFeedMessages, uint64(c.cfg.Limits.InflightBytes)),
 	}
 	if p.State == tracker.StateReplicate && !receipt.GetReject() && p.Next-1 > start {

@@ -100,6 +100,24 @@ func TestFeedGoesBackOnceForTheAppendsInFlight(t *testing.T) {
 	})
 }
 
+func TestFeedPositionFollowsTheReceiptsUntilTheFollowerIsSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newFeedingLeader(t)
+		s.w.Expect(s.FeedPositions()).To(BeEmpty())
+		for _, index := range []uint64{12, 13} {
+			s.receipt(index)
+			s.w.Expect(s.FeedPositions()).To(Equal([]uint64{index}), "the appends in flight do not count")
+		}
+		for range s.cfg.ElectionTicks {
+			s.w.Expect(s.FeedPositions()).To(HaveLen(1))
+			s.receive(raftpb.MsgHeartbeatResp, 3, 2, &raftpb.Message{})
+			s.sleep(tick)
+		}
+		s.w.Expect(s.feedCount()).To(Equal(1))
+		s.w.Expect(s.FeedPositions()).To(BeEmpty())
+	})
+}
+
 func TestWhatStartsAndEndsAFeed(t *testing.T) {
 	receipt := func() *raftpb.Message { return &raftpb.Message{Commit: new(uint64(12))} }
 	for name, c := range map[string]struct {

@@ -65,7 +65,7 @@ func (s *Snapshotter) trimLog(index uint64) error {
 	if !transferring {
 		maxBytes = min(maxBytes, s.flagBytes())
 	}
-	last, keptBytes := s.lastToDrop(min(s.obsolete.Load(), index), index, maxBytes)
+	last, keptBytes := s.lastToDrop(min(s.obsolete.Load(), s.firstResumePoint(), index), index, maxBytes)
 	s.earlierBytes.Store(keptBytes)
 	if err := s.Log.Compact(min(last, s.Node.Applied())); !errors.Is(err, raft.ErrCompacted) {
 		return err
@@ -84,7 +84,8 @@ func (s *Snapshotter) dropObsolete() {
 		return
 	}
 	s.checked = last
-	if s.Lacks(last) { // over a slow link, it would never reach a log that moves with every flush
+	// Over a slow link, a follower would never reach a log that moves with every flush.
+	if s.Lacks(last) || s.firstResumePoint() < last {
 		return
 	}
 	s.obsolete.Store(last)
@@ -97,6 +98,18 @@ func (s *Snapshotter) dropObsolete() {
 	_, _ = s.Log.CreateSnapshot(index, nil, nil)
 	_ = s.Log.Compact(last)
 	s.earlierBytes.Add(-logBytes(dropped))
+}
+
+// firstResumePoint returns the lowest resume point that the log in memory can still serve, or the maximum value if there is none.
+func (s *Snapshotter) firstResumePoint() uint64 {
+	first, _ := s.Log.FirstIndex() // it cannot fail
+	lowest := uint64(math.MaxUint64)
+	for _, index := range s.ResumePoints() {
+		if index > 0 && index+1 >= first { // a new member gets a snapshot
+			lowest = min(lowest, index)
+		}
+	}
+	return lowest
 }
 
 // beforeCatchup returns the newest entry that --snapshot-catchup-entries does not keep before index.

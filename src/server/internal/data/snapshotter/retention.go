@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/tracker"
 
 	"quoin.dev/server/internal/data/datadir"
 )
@@ -21,6 +22,22 @@ type Peers struct {
 	ActiveSince func(id uint64) time.Time
 	// Committed returns the commit index that a peer has last reported, if any.
 	Committed func(id uint64) (index uint64, known bool)
+	// FeedPositions and Silence are those of raftnode.Node.
+	FeedPositions func() []uint64
+	Silence       func(id uint64) time.Duration
+}
+
+// ResumePoints returns the indexes after which this leader may have to send entries again to a follower whose disk is stalled. Such a
+// follower cannot install a snapshot or catch up from the WAL. Any follower that raft probes may be one, since its first receipt
+// comes only with a heartbeat response.
+func (p Peers) ResumePoints() []uint64 {
+	points := p.FeedPositions()
+	for id, progress := range p.Status().Progress {
+		if progress.State == tracker.StateProbe && p.connected(id) && p.Silence(id) == 0 {
+			points = append(points, progress.Next-1)
+		}
+	}
+	return points
 }
 
 // FollowerLacks reports whether a connected follower lacks the entry at an index.

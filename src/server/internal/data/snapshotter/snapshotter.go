@@ -53,6 +53,8 @@ type Snapshotter struct {
 	Transmit func(message *raftpb.Message, db io.ReadCloser, size int64)
 	// Lacks reports whether a connected follower lacks the entry at an index.
 	Lacks func(index uint64) bool
+	// ResumePoints is Peers.ResumePoints.
+	ResumePoints func() []uint64
 	// OnRelease is called when a snapshot has made WAL segments obsolete.
 	OnRelease func()
 	// OnFatal is called when a snapshot cannot be saved.

@@ -9,6 +9,7 @@ import (
 	. "github.com/onsi/gomega"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
 	"go.uber.org/zap"
 
 	"quoin.dev/server/config"
@@ -47,7 +48,7 @@ type laggingRaft struct {
 func withLog(t *testing.T) *Snapshotter {
 	return &Snapshotter{
 		Config: config.Default(), Log: raft.NewMemoryStorage(), Store: storetest.Open(t),
-		AfterBytes: 256 << 20, CatchupBytes: 1 << 30,
+		AfterBytes: 256 << 20, CatchupBytes: 1 << 30, ResumePoints: func() []uint64 { return nil },
 	}
 }
 
@@ -65,6 +66,49 @@ func TestLogIsNotCompactedBeyondRaftsAppliedIndex(t *testing.T) {
 		s.Node = laggingRaft{applied: c.applied}
 		w.Expect(s.compactLog(&raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(uint64(10))}})).To(Succeed())
 		w.Expect(s.Log.FirstIndex()).To(Equal(c.first))
+	}
+}
+
+func TestLogIsKeptForAFollowerWhoseDiskMayBeStalled(t *testing.T) {
+	const entries, compacted, inMemory = 100, 10, 70
+	probed := func(next uint64) tracker.Progress { return tracker.Progress{State: tracker.StateProbe, Next: next} }
+	for name, c := range map[string]struct {
+		progress     tracker.Progress
+		feeds        []uint64
+		silence      time.Duration
+		disconnected bool
+		first        uint64
+	}{
+		"it acknowledges":       {progress: tracker.Progress{State: tracker.StateReplicate, Next: 51}, first: entries},
+		"it is probed":          {progress: probed(51), first: 51},
+		"it is silent":          {progress: probed(51), silence: time.Second, first: entries},
+		"it is disconnected":    {progress: probed(51), disconnected: true, first: entries},
+		"it is behind the log":  {progress: probed(compacted), first: entries},
+		"it exceeds the memory": {progress: probed(compacted + 1), first: entries - inMemory + 1},
+		"it is fed":             {progress: probed(compacted), feeds: []uint64{80, 60}, disconnected: true, first: 61},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, s := NewWithT(t), withLog(t)
+			s.Node, s.Config.Raft.SnapshotCatchupEntries, s.CatchupBytes = laggingRaft{applied: entries}, 1, inMemory*entryOverheadBytes
+			s.ResumePoints = Peers{
+				Status:        func() raft.Status { return raft.Status{Progress: map[uint64]tracker.Progress{2: c.progress}} },
+				FeedPositions: func() []uint64 { return c.feeds },
+				Silence:       func(uint64) time.Duration { return c.silence },
+				ActiveSince: func(uint64) (since time.Time) {
+					if !c.disconnected {
+						since = time.Now()
+					}
+					return since
+				},
+			}.ResumePoints
+			for i := range uint64(entries) {
+				w.Expect(s.Log.Append([]*raftpb.Entry{{Index: new(i + 1), Term: new(uint64(1))}})).To(Succeed())
+			}
+			w.Expect(s.Log.Compact(compacted)).To(Succeed())
+			w.Expect(s.trimLog(entries)).To(Succeed())
+			w.Expect(s.Log.FirstIndex()).To(Equal(c.first))
+			w.Expect(s.LogBytes()).To(BeEquivalentTo((entries - c.first + 1) * entryOverheadBytes))
+		})
 	}
 }
 
@@ -124,6 +168,7 @@ func TestLogIsShortenedBetweenSnapshots(t *testing.T) {
 	for name, c := range map[string]struct {
 		flushed, applied, first uint64
 		sending, lacked         bool
+		resumePoints            []uint64
 	}{
 		"short log":         {flushed: catchup + dropStep - 1, applied: entries, first: 1},
 		"one step":          {flushed: catchup + dropStep, applied: entries, first: dropStep + 1},
@@ -131,11 +176,13 @@ func TestLogIsShortenedBetweenSnapshots(t *testing.T) {
 		"raft lags":         {flushed: entries, applied: 6000, first: 6000 - catchup + 1},
 		"during a transfer": {flushed: entries, applied: entries, first: 1, sending: true},
 		"a follower lags":   {flushed: entries, applied: entries, first: 1, lacked: true},
+		"a follower is fed": {flushed: entries, applied: entries, first: 1, resumePoints: []uint64{10}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, s := NewWithT(t), withLog(t)
 			s.Node, s.SegmentBytes = laggingRaft{applied: c.applied}, 64e6
 			s.Lacks = func(uint64) bool { return c.lacked }
+			s.ResumePoints = func() []uint64 { return c.resumePoints }
 			for i := range uint64(entries) {
 				batch := []*raftpb.Entry{{Index: new(i + 1), Term: new(uint64(2))}}
 				w.Expect(s.Log.Append(batch)).To(Succeed())
