@@ -104,13 +104,16 @@ var lossReports = []string{"lost its data", "history differs", "has a different 
 // unreadable rejoins without it. A member whose database is damaged must keep its WAL and its vote.
 var lossyFaults = []string{"wipe", "rollback", "restore", "flip-wal", "damage-wal", "unreadable-wal"}
 
+func isLossy(f *history.Fault) bool {
+	return slices.ContainsFunc(lossyFaults, func(prefix string) bool { return strings.HasPrefix(f.Kind, prefix) })
+}
+
 // unexplainedLoss reports whether a line of a member's log reports lost data or a different history that no earlier fault explains.
 // Such a member rejoins by itself, which would hide a durability bug. when is 0 if the line has no timestamp.
 func (e *evidence) unexplainedLoss(member string, line []byte, when time.Duration) bool {
 	has := func(text string) bool { return bytes.Contains(line, []byte(text)) }
 	return slices.ContainsFunc(lossReports, has) && !slices.ContainsFunc(e.Faults, func(f history.Fault) bool {
-		return slices.ContainsFunc(lossyFaults, func(prefix string) bool { return strings.HasPrefix(f.Kind, prefix) }) &&
-			(when == 0 || faultStart(&f) <= when) && (!has(ownLoss) || slices.Contains(f.Members, member))
+		return isLossy(&f) && (when == 0 || faultStart(&f) <= when) && (!has(ownLoss) || slices.Contains(f.Members, member))
 	})
 }
 

@@ -2,6 +2,7 @@ package check
 
 // checkers lists the checks and the guarantee that each one verifies.
 var checkers = []checker{
+	{"data-directory", "A member that has served still has its data after a power cut.", dataDirectory},
 	{"linearizable", "The history is linearizable: one order of all operations explains every response and respects real time.", linearizable},
 	{"serializable", "Every key-value response matches the state at the revision that it reports.", serializable},
 	{"realtime", "No response is older than a revision that was observed before the request.", realtime},

@@ -270,7 +270,7 @@ func TestEveryRuleIsGuarded(t *testing.T) {
 	}
 	for _, c := range check.All() {
 		// The checks that are excluded here have their own tests.
-		if !all[c.Name] && c.Name != "logs" && c.Name != "serving" && c.Name != "overload" && !slices.Contains(lossChecks, c.Name) {
+		if !all[c.Name] && !slices.Contains(append([]string{"data-directory", "logs", "serving", "overload"}, lossChecks...), c.Name) {
 			t.Errorf("no rule is broken that %s guards", c.Name)
 		}
 	}

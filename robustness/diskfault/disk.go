@@ -91,6 +91,9 @@ func Mount(o Options) (*Disk, error) {
 	return d, nil
 }
 
+// Options returns the options of the disk.
+func (d *Disk) Options() Options { return d.options }
+
 func (d *Disk) open() error {
 	if err := detachDead(d.options.Mountpoint); err != nil {
 		return err

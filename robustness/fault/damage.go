@@ -114,7 +114,7 @@ func (i *Injection) interrupt(ctx context.Context, m *cluster.Member) (state str
 		return "stopped", err
 	case disk != nil:
 		if err = m.Kill(ctx); err == nil {
-			_, err = disk.PowerCut(i.newRand(), diskfault.Loss{Keep: diskfault.KeepAny})
+			_, err = i.cutDisk(m, disk, diskfault.Loss{Keep: diskfault.KeepAny})
 		}
 		return "at a power cut", err
 	case draw == 1:

@@ -131,6 +131,7 @@ type Injection struct {
 	proofs  []func(context.Context) (string, error)
 	// tornRecords counts the WALs that a power cut left with a torn record at the end.
 	tornRecords int
+	powerCuts   []history.PowerCut
 	// began and done are the start and end times of the injection. A fault that continues to work after it has taken effect sets done itself.
 	began, done time.Duration
 	// healed is set by a fault that keeps observing the cluster after its last action.
@@ -200,6 +201,7 @@ func (i *Injection) Heal(ctx context.Context) (history.Fault, error) {
 		}
 	}
 	record.Healed, record.HalfRecords, record.Detail = cmp.Or(i.healed, i.Now()), i.tornRecords, strings.Join(i.details, "; ")
+	record.PowerCuts = i.powerCuts
 	for _, m := range i.Victims {
 		record.Members = append(record.Members, m.Name)
 	}

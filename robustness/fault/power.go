@@ -6,11 +6,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"time"
 
 	"quoin.dev/quoin/robustness/cluster"
 	"quoin.dev/quoin/robustness/diskfault"
+	"quoin.dev/quoin/robustness/history"
 	"quoin.dev/storage/wal"
 )
 
@@ -102,7 +104,7 @@ func flickeringPower(ctx context.Context, i *Injection) error {
 			if err := m.Kill(ctx); err != nil {
 				return err
 			}
-			lost, err := i.Disks[m.Name].PowerCut(i.newRand(), diskfault.Loss{})
+			lost, err := i.cutDisk(m, i.Disks[m.Name], diskfault.Loss{})
 			if err != nil {
 				return err
 			}
@@ -155,7 +157,7 @@ func (i *Injection) cutPower(ctx context.Context, m *cluster.Member, release fun
 	}
 	i.restartOnHeal(m, release)
 	before, _ := tornRecord(m) // left by an earlier power cut, if the member had no time to repair it
-	lost, err := d.PowerCut(i.newRand(), loss)
+	lost, err := i.cutDisk(m, d, loss)
 	if err != nil {
 		return err
 	}
@@ -172,6 +174,22 @@ func (i *Injection) cutPower(ctx context.Context, m *cluster.Member, release fun
 		return text, nil
 	})
 	return nil
+}
+
+// cutDisk cuts the power of a stopped member's disk, and records whether its data survived.
+func (i *Injection) cutDisk(m *cluster.Member, d *diskfault.Disk, loss diskfault.Loss) (diskfault.Cut, error) {
+	dir := os.DirFS(m.DataDir())
+	before, err := dataFiles(dir)
+	if err != nil {
+		return diskfault.Cut{}, err
+	}
+	cut, err := d.PowerCut(i.newRand(), loss)
+	if err != nil {
+		return cut, err
+	}
+	lost, err := vanished(dir, before)
+	i.powerCuts = append(i.powerCuts, history.PowerCut{Member: m.Name, Lost: lost, OneJournal: d.Options().OneJournal})
+	return cut, err
 }
 
 // tornRecord returns the torn record at the end of a member's WAL, or nil if there is none.

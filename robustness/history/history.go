@@ -133,6 +133,17 @@ type Fault struct {
 	HalfRecords int `json:",omitempty"`
 	// Loss is set by the lab's faults that replace data directories. The simulator leaves it nil.
 	Loss *Loss `json:",omitempty"`
+	// PowerCuts lists each time that the fault cut the power of a member's disk. The simulator leaves it empty.
+	PowerCuts []PowerCut `json:",omitempty"`
+}
+
+// PowerCut is what a power failure did to a member's data directory.
+type PowerCut struct {
+	Member string
+	// Lost is the path in the data directory whose loss left the member without its data, or "" if it still has data.
+	Lost string `json:",omitempty"`
+	// OneJournal reports whether any sync on the disk persisted all directory entries.
+	OneJournal bool `json:",omitempty"`
 }
 
 // Process is one process of a member.

@@ -34,11 +34,10 @@ func (o Options) skipReason(ctx context.Context) string {
 	case o.Scenario.Clock:
 		return "this scenario builds a server with an adjustable clock" + source
 	}
-	members, missing := o.suppliedMembers()
-	if missing != "" {
+	if _, missing := o.suppliedMembers(); missing != "" {
 		return "needs a --server that is " + missing
 	}
-	if slices.ContainsFunc(members, func(b history.Binary) bool { return b.Name != binaries.Quoin }) {
+	if !o.OnlyQuoin() {
 		switch {
 		case o.needsData():
 			return "tests recovery from data loss, which needs quoin on every member"
@@ -53,6 +52,19 @@ func (o Options) skipReason(ctx context.Context) string {
 	}
 	_, reason := o.suppliedFlags(ctx)
 	return reason
+}
+
+// OnlyQuoin reports whether every member starts as quoin, of any release.
+func (o Options) OnlyQuoin() bool {
+	if len(o.Servers) > 0 {
+		members, _ := o.suppliedMembers()
+		return !slices.ContainsFunc(members, func(b history.Binary) bool { return b.Name != binaries.Quoin })
+	}
+	names := o.Members
+	if len(names) == 0 {
+		names = o.Scenario.Members
+	}
+	return !slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(scenario.Releases(), name) })
 }
 
 // suppliedFlags returns the scenario's flags in a spelling that all members accept, or the reason why there is none. etcd 3.5 knows

@@ -28,6 +28,15 @@ func fakeServer(t *testing.T, commands string, companions ...string) history.Bin
 	return b
 }
 
+func TestOnlyQuoinAmongBuiltServers(t *testing.T) {
+	g := NewWithT(t)
+	for _, s := range scenario.All() {
+		g.Expect(!s.Disk || Options{Scenario: s}.OnlyQuoin()).To(BeTrue(), "%s must keep the strict disk", s.Name)
+		g.Expect(Options{Scenario: s, Members: scenario.Releases()}.OnlyQuoin()).To(BeTrue())
+		g.Expect(Options{Scenario: s, Members: []string{scenario.Quoin, scenario.Etcd}}.OnlyQuoin()).To(BeFalse())
+	}
+}
+
 func TestSuppliedServers(t *testing.T) {
 	const quoinVersion = "echo 'etcd Version: 3.7.5'; echo 'quoin Version: 0.1.0'"
 	quoin, alone := fakeServer(t, quoinVersion, proxyName, utlName), fakeServer(t, quoinVersion)

@@ -32,8 +32,7 @@ func runCommand() *cobra.Command {
 	var s settings
 	var seed uint64
 	var profile string
-	var override overrides
-	var total time.Duration
+	var total, duration time.Duration
 	c := &cobra.Command{
 		Use: "run [SCENARIO...]", Short: "Run scenarios by name, or a profile",
 		Long: `Runs the named scenarios, or a profile. A trailing * in a name matches any suffix.
@@ -45,6 +44,10 @@ has elapsed.
 With several --server flags, the members use the binaries in turn. A scenario is skipped if it needs
 quoin's source, a server that was not given, or a companion (quoin-proxy, quoinutl) that is in neither
 the directory of a server nor that of quoin-lab.
+
+If all members run quoin, a power cut loses all that POSIX allows it to lose. With any other server,
+the disks keep the directory entries that ext4 would keep. --one-journal and --one-journal=false
+select either behavior for any server.
 
 If GITHUB_STEP_SUMMARY names a file, a Markdown summary is appended to it.
 
@@ -58,7 +61,7 @@ If GITHUB_STEP_SUMMARY names a file, a Markdown summary is appended to it.
 			if err != nil {
 				return err
 			}
-			return s.runAll(c, todo, override)
+			return s.runAll(c, todo, duration)
 		},
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 			var names []string
@@ -71,9 +74,8 @@ If GITHUB_STEP_SUMMARY names a file, a Markdown summary is appended to it.
 	s.flags(c)
 	c.Flags().Uint64Var(&seed, "seed", 0, "seed for the faults and requests (default: random)")
 	c.Flags().StringVar(&profile, "profile", "", "run a profile: ci or nightly")
-	c.Flags().BoolVar(&override.oneJournal, "one-journal", false, "in disk scenarios, let any fsync persist all directory entries, as ext4 does")
 	c.Flags().DurationVar(&total, "for", 8*time.Hour, "with --profile nightly, start no run after this time")
-	c.Flags().DurationVar(&override.duration, "duration", 0, "duration of the workload (default: the scenario's)")
+	c.Flags().DurationVar(&duration, "duration", 0, "duration of the workload (default: the scenario's)")
 	return c
 }
 
@@ -120,13 +122,8 @@ func nightly(fresh func() uint64, total time.Duration) jobs {
 	}
 }
 
-// overrides replace settings of the scenarios. They are saved in the plan, so a replay uses them too.
-type overrides struct {
-	duration   time.Duration
-	oneJournal bool
-}
-
-func (s *settings) runAll(c *cobra.Command, todo jobs, override overrides) error {
+// runAll runs the jobs. A positive duration replaces that of the scenarios.
+func (s *settings) runAll(c *cobra.Command, todo jobs, duration time.Duration) error {
 	return s.session(c, func(all *outcomes) {
 		// A repeating profile does not retry a scenario that was skipped or could not start the first time.
 		runnable := map[string]bool{}
@@ -139,11 +136,12 @@ func (s *settings) runAll(c *cobra.Command, todo jobs, override overrides) error
 				continue
 			}
 			skipped = 0
-			if override.duration > 0 {
-				j.Scenario.Duration = override.duration
+			if duration > 0 {
+				j.Scenario.Duration = duration
 			}
 			p := j.Scenario.Plan(j.Seed)
-			p.OneJournal = override.oneJournal
+			p.OneJournal = j.Scenario.Disk && !s.options(j.Scenario, p).OnlyQuoin()
+			s.selectDisk(c, p)
 			runnable[j.Scenario.Name] = s.runOne(c.Context(), all, j.Scenario, p) || runnable[j.Scenario.Name]
 			if c.Context().Err() != nil {
 				return
@@ -213,6 +211,7 @@ func replayCommand() *cobra.Command {
 		Use: "replay DIR", Short: "Repeat the faults and requests of a run",
 		Long: `Runs a saved plan: a run directory, or a plan.json that you may have edited. The faults and requests
 are the same, but the members' timing varies, so a failure may take several replays to reproduce.
+The disks behave as they did in the run, unless you set --one-journal.
 
 ` + exitCodesHelp,
 		Example: "  quoin-lab replay lab/kill-leader-7 --server ./etcd",
@@ -227,6 +226,7 @@ are the same, but the members' timing varies, so a failure may take several repl
 				return err
 			}
 			return s.session(c, func(all *outcomes) {
+				s.selectDisk(c, p)
 				fmt.Fprintln(all.out, p)
 				s.runOne(c.Context(), all, found[0], p)
 			})

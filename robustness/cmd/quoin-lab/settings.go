@@ -30,6 +30,7 @@ type settings struct {
 	serverPaths, members []string
 	race, keep, shrink   bool
 	discardPassed        bool
+	oneJournal           bool
 	shrinkRuns           int
 
 	servers []history.Binary // identified from serverPaths
@@ -48,6 +49,8 @@ func (s *settings) flags(c *cobra.Command) {
 		"servers to build and run: "+strings.Join(scenario.Releases(), ", ")+", etcd, etcd-3.6 (needs the checkout)")
 	f.StringVar(&s.mutant, "mutant", "", "build quoin with a bug from robustness/MUTANTS.md (needs the checkout)")
 	f.BoolVar(&s.race, "race", false, "build quoin with the race detector (needs the checkout)")
+	f.BoolVar(&s.oneJournal, "one-journal", false,
+		"let any fsync persist all directory entries, as ext4 does; =false keeps only what POSIX guarantees (default: false only for quoin)")
 	c.MarkFlagsMutuallyExclusive("server", "members")
 	c.MarkFlagsMutuallyExclusive("keep", "discard-passed")
 }
@@ -133,6 +136,13 @@ func (s *settings) options(sc scenario.Scenario, p *plan.Plan) runner.Options {
 		Scenario: sc, Plan: p, Host: s.host, Keep: s.keep, Dir: s.unusedDir(fmt.Sprintf("%s-%d", sc.Name, p.Seed)),
 		Servers: s.servers, Members: s.members, Build: runner.Build{Race: s.race, Mutant: s.mutant},
 		Progress: os.Stderr, Live: term.IsTerminal(int(os.Stderr.Fd())),
+	}
+}
+
+// selectDisk applies --one-journal to a plan, if the flag is set. The run saves the plan, so a replay has the same disks.
+func (s *settings) selectDisk(c *cobra.Command, p *plan.Plan) {
+	if c.Flags().Changed("one-journal") {
+		p.OneJournal = s.oneJournal
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"quoin.dev/quoin/robustness/plan"
 	"quoin.dev/quoin/robustness/report"
 	"quoin.dev/quoin/robustness/runner"
 )
@@ -65,6 +66,34 @@ func TestARunThatProvesNothingIsReportedEverywhere(t *testing.T) {
 			link, err := filepath.Rel("out", pages[0])
 			g.Expect(err).NotTo(HaveOccurred())
 			g.Expect(os.ReadFile("out/" + report.IndexName)).To(And(ContainSubstring("INCONCLUSIVE"), ContainSubstring(`href="./`+link)))
+		})
+	}
+}
+
+func TestTheDiskFollowsTheServerUnlessTheFlagIsSet(t *testing.T) {
+	if err := runner.CanRun(t.Context(), runner.HostNamespaces); err != nil {
+		t.Skip(err)
+	}
+	for name, c := range map[string]struct {
+		run, replay     []string
+		inRun, inReplay bool
+	}{
+		"etcd":                {run: []string{"--server=./server"}, inRun: true, inReplay: true},
+		"quoin":               {run: []string{"--server=./quoin"}},
+		"both":                {run: []string{"--server=./quoin", "--server=./server"}, inRun: true, inReplay: true},
+		"etcd, strict":        {run: []string{"--server=./server", "--one-journal=false"}},
+		"quoin, one journal":  {run: []string{"--server=./quoin", "--one-journal"}, inRun: true, inReplay: true},
+		"a replay's own flag": {run: []string{"--server=./quoin"}, replay: []string{"--one-journal"}, inReplay: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := NewWithT(t)
+			outsideCheckout(t)
+			g.Expect(os.WriteFile("quoin", []byte("#!/bin/sh\necho 'quoin Version: 0.7.0'\n"), 0o755)).To(Succeed())
+			// With --race, the scenario is skipped once its plan is saved.
+			out, _ := run(t, append([]string{"run", "power-cut-all", "--seed=7", "--race", "--out=run"}, c.run...)...)
+			g.Expect(plan.Read("run/power-cut-all-7")).To(HaveField("OneJournal", c.inRun), out)
+			out, _ = run(t, append([]string{"replay", "run/power-cut-all-7", "--server=./server", "--race", "--out=replay"}, c.replay...)...)
+			g.Expect(plan.Read("replay/power-cut-all-7")).To(HaveField("OneJournal", c.inReplay), out)
 		})
 	}
 }
