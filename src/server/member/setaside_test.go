@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	. "github.com/onsi/gomega"
+	"go.etcd.io/raft/v3/tracker"
 
 	pb "quoin.dev/api/etcdserverpb"
 
@@ -39,10 +40,15 @@ func (c *trio) outvote(t *testing.T) {
 func (c *trio) leaveBehind(t *testing.T, i int) {
 	c.isolate(i)
 	leader := c.members[1]
+	// Appends wait in the transport while it dials, and may still arrive after the cut. Raft sends no further entries once it has
+	// noticed the loss and spent its one probe.
+	state := func() tracker.StateType { return leader.Node.Status().Progress[c.members[i].ID].State }
+	NewWithT(t).Eventually(state, soon).Should(Equal(tracker.StateProbe))
+	leader.put(t, "filler", "probe")
+	last, _ := leader.dir.Log.LastIndex()
 	for range 8 { // a large entry that adds nothing to the database
 		noError(t, leader.do(t, deleteOf(strings.Repeat("x", smallSegments))))
 	}
-	last, _ := c.members[i].dir.Log.LastIndex()
 	NewWithT(t).Eventually(func() bool {
 		leader.put(t, "filler", "v")
 		leader.dir.PurgeWAL(datadir.Needed{Index: math.MaxUint64})
