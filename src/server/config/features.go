@@ -115,7 +115,7 @@ func (f *Features) Set(s string) error {
 		fold(&name, append(slices.Sorted(maps.Keys(beta)), "AllAlpha", "AllBeta"))
 		if name == "AllAlpha" || name == "AllBeta" {
 			for gate, isBeta := range beta {
-				if isBeta == (name == "AllBeta") {
+				if isBeta == (name == "AllBeta") && gate != FeatureHideLeaderChanges { // Only a test of clients wants that off.
 					stages[gate] = on
 				}
 			}

@@ -70,3 +70,11 @@ func TestDefaultsOfGates(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyItsOwnNameTurnsOffHideLeaderChanges(t *testing.T) {
+	for gates, plain := range map[string]bool{"AllBeta=false": false, "AllAlpha=false": false, "AllBeta=true,HideLeaderChanges=false": true} {
+		if got := parse(t, "--feature-gates="+gates).Features.PlainFailover(); got != plain {
+			t.Errorf("%s: failover is plain: %t", gates, got)
+		}
+	}
+}
