@@ -20,6 +20,7 @@ type Rule struct {
 var (
 	deadConnection   = Rule{"dead-connection", "a request or watch stays on a dead connection", true}
 	deadWatch        = Rule{"dead-watch", "a watch ends and is never resumed", true}
+	leakedWatch      = Rule{"leaked-watch", "a watch is opened again, and the old one is never closed", true}
 	missedEvent      = Rule{"missed-event", "a watch skips revisions, and the keys are not read again", true}
 	lostRegistration = Rule{"lost-registration", "a key or a lock expires and never comes back", true}
 	retryStorm       = Rule{"retry-storm", "a request is retried without a backoff", true}
@@ -36,7 +37,7 @@ var (
 // Rules returns all types of findings, the most serious first.
 func Rules() []Rule {
 	return []Rule{
-		splitBrain, deadConnection, deadWatch, missedEvent, lostRegistration, retryStorm, stoppedRequests,
+		splitBrain, deadConnection, deadWatch, leakedWatch, missedEvent, lostRegistration, retryStorm, stoppedRequests,
 		doubleWrite, staleWatch, watchGap, growth, slowRecovery, restarted,
 	}
 }
@@ -104,7 +105,7 @@ func (c *instance) recovered(key, what string, since time.Duration, fault *Fault
 // unrecovered returns what the application has not recovered yet.
 func (c *instance) unrecovered() []finding {
 	return slices.Concat(c.deadWatches(), c.closedWatches(), c.missedEvents(), c.lostRegistrations(), c.deadConnections(),
-		c.stoppedRequests(), c.busyLoops())
+		c.stoppedRequests(), c.busyLoops(), c.leakedWatches())
 }
 
 // warnings returns the other findings that depend on the current state.

@@ -69,3 +69,26 @@ func (c *instance) growing() (list []finding) {
 	}
 	return list
 }
+
+// leakedWatches reports the watches of the routine that have more working watchers than any instance had before.
+func (c *instance) leakedWatches() (list []finding) {
+	for keys, usual := range c.routine.watches {
+		for other := range c.others() { // It may have taken over the role of that one.
+			usual.watchers = max(usual.watchers, other.routine.watches[keys].watchers)
+		}
+		w := c.watches[keys]
+		if w == nil || usual.inLoop || usual.watchers == 0 || w.live <= usual.watchers || w.added < c.learned {
+			continue
+		}
+		f := finding{
+			rule: leakedWatch, key: keys.String(), since: w.added, fault: c.stoppedBy(w.added), root: "leak",
+			evidence: fmt.Sprintf("the service has had %d watches on %s since %s, and had %d before the fault.", w.live, keys, seconds(w.added), usual.watchers),
+			remedy:   "Cancel the old watch before opening a new one.",
+		}
+		if c.lockChanged(w.added - aftermath) {
+			f.doubt = "A lock has passed to another holder, which may need one more."
+		}
+		list = append(list, f)
+	}
+	return list
+}

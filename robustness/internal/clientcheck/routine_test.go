@@ -156,6 +156,8 @@ func TestRegularWatches(t *testing.T) {
 			w.fault(c.compact)
 			w.keepUp(job)
 		}},
+		"opened again beside the old one": {"leaked-watch growth?", func(w *world) { watch(w); w.fault(); w.watch("a/", 2) }},
+		"the old one is closed later":     {"", func(w *world) { c := watch(w); w.fault(); w.watch("a/", 2); w.wait(5); c.close() }},
 		"one of two on the same keys": {"dead-watch", func(w *world) {
 			first, second := w.watch("a/", 0), watch(w)
 			w.fault(first.reset, second.reset)

@@ -28,8 +28,8 @@ type watch struct {
 	limited bool
 	// first is when a watcher was first created, delivered when one first had an event, and closed when the client last closed one.
 	first, delivered, closed time.Duration
-	// muted is when a watcher last stopped working, for any reason.
-	muted        time.Duration
+	// added is when a watcher was last created, and muted when one last stopped working, for any reason.
+	added, muted time.Duration
 	interruption *interruption
 }
 
@@ -121,7 +121,7 @@ func (c *instance) created(w *watcher, revision int64) {
 	c.findGap(w, start)
 	w.next, w.created = max(w.next, start), true
 	w.live++
-	w.first = cmp.Or(w.first, c.now)
+	w.first, w.added = cmp.Or(w.first, c.now), c.now
 	w.lane.set(c.now, history.SpanActive, w.conn.member)
 	if w.interruption == nil {
 		c.succeeded(w.operation())
