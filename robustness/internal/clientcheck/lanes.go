@@ -109,12 +109,11 @@ func (c *instance) joinedLanes() (list []*lane) {
 	return list
 }
 
-// requestLanes returns a lane for each request of the routine. A test has no routine, so it gets one for each family that it has repeated.
+// requestLanes returns a lane for each request of the routine, and for each family that has been repeated only since it was learned.
 func (c *instance) requestLanes() (list []*lane) {
-	shown := c.distinctRequests()
-	if c.learned == 0 {
-		shown = c.sortedRequests(func(a activity, h *habit) bool { return a.isFamily && h.repeats >= minRepeats })
-	}
+	shown := append(c.distinctRequests(), c.sortedRequests(func(a activity, h *habit) bool {
+		return a.isFamily && !h.regular && h.first > c.learned && h.repeats >= minRepeats
+	})...)
 	for _, a := range shown {
 		h := c.routine.habits[a]
 		l := &lane{Name: verbs[a.verb].does + " " + quote(h.prefix), Spans: slices.Clone(h.lane.Spans)}
