@@ -101,6 +101,13 @@ func newCommand(c *history.Command) *Command {
 	return command
 }
 
+// Untested returns the checks of the faults that a command has not met, and for which no trial has a reason.
+func (s Summary) Untested() []Check {
+	return slices.DeleteFunc(slices.Clone(s.Checks[min(1, len(s.Checks)):]), func(c Check) bool {
+		return c.Verdict != Skipped || slices.ContainsFunc(s.Command.Trials, func(t Trial) bool { return t.Fault == c.Name })
+	})
+}
+
 // findingsOf returns the findings of a fault's trials as plain text.
 func (c *Command) findingsOf(fault string) string {
 	var b strings.Builder

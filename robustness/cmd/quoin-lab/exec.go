@@ -303,8 +303,8 @@ func printExec(w io.Writer, record *history.Record, s report.Summary) {
 		}
 	}
 	untested := map[string][]string{}
-	for _, check := range s.Checks[1:] {
-		if check.Verdict == report.Skipped && check.Skipped != s.Sentence && (s.Verdict != report.Failed || len(trials) > 0) {
+	for _, check := range s.Untested() {
+		if s.Verdict != report.Failed || len(trials) > 0 {
 			untested[check.Skipped] = append(untested[check.Skipped], check.Name)
 		}
 	}

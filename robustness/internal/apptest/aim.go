@@ -89,13 +89,9 @@ func putsOf(r clientcheck.Routine) ([]aim, string) {
 	return wholeIf(len(withOperation(r.Requests, clientcheck.Put)) > 0, "the service makes no regular put")
 }
 
-const noRequests = "the service makes no regular read or write"
-
-func anyRequestOf(r clientcheck.Routine) ([]aim, string) {
-	return wholeIf(len(r.Requests) > 0, noRequests)
+func requestsOf(r clientcheck.Routine) ([]aim, string) {
+	return eachRequest(r.Requests, "the service makes no regular read or write")
 }
-
-func requestsOf(r clientcheck.Routine) ([]aim, string) { return eachRequest(r.Requests, noRequests) }
 
 func deletesOf(r clientcheck.Routine) ([]aim, string) {
 	return eachRequest(withOperation(r.Requests, clientcheck.Delete), "the service makes no regular delete")

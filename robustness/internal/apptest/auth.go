@@ -136,6 +136,9 @@ func (f *injection) expireTokens(ctx context.Context) error {
 			}
 		}
 		f.prove("old tokens fail with %q", rpctypes.ErrInvalidAuthToken)
+		if f.learns && f.scheduled() && len(f.checker.Routine().Requests) == 0 { // An open stream never presents its token again.
+			f.net.ResetClients()
+		}
 		return nil
 	})
 }

@@ -73,7 +73,7 @@ func Kinds() []Kind {
 		{Name: restore, What: "the cluster is restored from an older snapshot (only on request)", Demand: "cope with a revision that goes back",
 			inject: (*injection).restore, hold: 3 * time.Second, targets: putsOf, needsWrites: true, oneShot: true, slow: true, stops: true},
 		{Name: expiredToken, What: "the client's tokens expire (needs --auth)", Demand: "authenticate again, also for its streams",
-			inject: (*injection).expireTokens, hold: time.Second, targets: anyRequestOf, oneShot: true},
+			inject: (*injection).expireTokens, hold: time.Second, oneShot: true},
 		{Name: outage, What: "all members are down for about 50 s (default only with --for)", Demand: "back off, and never give up",
 			inject: (*injection).stopAll, hold: outageTime, slow: true, stops: true, long: true},
 		{Name: startupOutage, What: "the service starts during an outage (needs --for; only on request)", Demand: "retry its startup, or exit",

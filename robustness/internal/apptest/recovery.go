@@ -24,14 +24,15 @@ func (t *Test) awaitRecovery(s *service, healed time.Time) bool {
 		for _, f := range open { // A long lease may expire late, and its holder still needs the time to react.
 			limit = max(limit, min(s.timeline.started.Add(f.At).Sub(healed)+t.Recovery*2/3, 2*t.Recovery))
 		}
-		undecided := s.checker.Undecided()
+		undecided := s.checker.Undecided() != ""
 		if undecided {
 			limit = max(limit, min(time.Since(healed)+2*quietTime, 2*t.Recovery))
 		}
 		if len(open) > 0 || undecided || s.checker.Idle() || s.unstable(healed) != nil {
 			quiet = time.Now()
 		}
-		if text := describeOpen(open); text != "" && text != announced && time.Since(healed) >= quietTime {
+		lasting := slices.DeleteFunc(open, func(f history.ClientFinding) bool { return time.Since(s.timeline.started)-f.At < quietTime })
+		if text := describeOpen(lasting); text != "" && text != announced && time.Since(healed) >= quietTime {
 			announced = text
 			s.timeline.note("waiting up to %s for a recovery from %s", (limit - quietTime - time.Since(healed)).Round(time.Second).Abs(), text)
 		}

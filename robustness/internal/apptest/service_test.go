@@ -203,6 +203,16 @@ func TestMembersGiveNoMoreHelpThanEtcd(t *testing.T) {
 	}
 }
 
+func TestAServiceWithOnlyStreamsMeetsAnExpiredToken(t *testing.T) {
+	t.Parallel()
+	const text = `first=${ETCD_ENDPOINTS%%,*}
+		login() { token=$(curl -s $first/v3/auth/authenticate -d '{"name":"app","password":"secret"}' | sed 's/.*"token":"//; s/".*//'); }
+		login; while sleep 0.5; do curl -sN $first/v3/watch -H "Authorization: $token" -d '{"create_request":{"key":"aw=="}}'; $AGAIN; done`
+	flags := []string{"--faults=expired-token", "--user=app:secret", "--for=30s", "--learn=3s"}
+	service(t, text, append(flags, "--recovery=8s")...).expect(1, "invalid auth token", "(dead-watch, after expired-token")
+	service(t, "AGAIN=login; "+text, flags...).expect(0, "no failure after expired-token")
+}
+
 func TestAnExternalServiceMeetsOneFaultAfterAnother(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, "--external", "--for=1m", "--learn=3s", "--calm=0", "--faults=compacted-watch,lost-response")

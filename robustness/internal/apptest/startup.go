@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"quoin.dev/pkg/sleep"
@@ -20,8 +21,9 @@ const (
 	// checkInterval is the time between two evaluations of the traffic.
 	checkInterval = time.Second / 2
 
-	coexistAdvice = "Let each process choose its ports and files by $" + jobVariable + " and $" + instanceVariable + ", or keep the files in $" + dirVariable + "."
-	stateAdvice   = "Each trial has a new cluster, so the service must not keep state from the last one. Keep its files in $" + dirVariable + "."
+	coexistAdvice = "Let each process choose its ports and files by $" + jobVariable + " and $" + instanceVariable +
+		", or keep the files in $" + dirVariable + "."
+	stateAdvice = "Each trial has a new cluster, so the service must not keep state from the last one. Keep its files in $" + dirVariable + "."
 )
 
 // DefaultLearn returns Options.Learn for a duration of Options.For.
@@ -93,12 +95,13 @@ var (
 	errSilent       = errors.New("the command had no successful request")
 	errNoRoutine    = errors.New("the command has no routine")
 	errOtherRoutine = errors.New("the command lacked a part of its routine")
+	errAhead        = errors.New("the cluster has not reached that revision")
 )
 
-// isDisturbed reports whether a service has exited or stalled before its fault, as it would if another process had its port or its files.
+// isDisturbed reports whether a service has gone wrong before its fault, as it would if it shared a port or a file with another process.
 func isDisturbed(err error) bool {
 	_, exited := errors.AsType[earlyExit](err)
-	return exited || errors.Is(err, errSilent) || errors.Is(err, errOtherRoutine)
+	return exited || errors.Is(err, errSilent) || errors.Is(err, errOtherRoutine) || errors.Is(err, errAhead)
 }
 
 // learn watches the service until its routine is known, or until ctx is done. The first trial takes Learn, and longer while something may
@@ -111,6 +114,8 @@ func (r *trials) learn(ctx context.Context, s *service, first bool) error {
 	}
 	routine := s.checker.Learn()
 	switch {
+	case routine.Ahead != "":
+		return fmt.Errorf("it watches %s, but %w", routine.Ahead, errAhead)
 	case first && routine.Text == "":
 		return errNoRoutine
 	case first:
@@ -148,6 +153,8 @@ func (r *trials) notReady(s *service, first bool, started int, err error) verdic
 	switch {
 	case !isDisturbed(err) && !errors.Is(err, errNoRoutine):
 		return unfinished(err)
+	case errors.Is(err, errAhead):
+		return inconclusive("The service can receive no event: %v. %s", err, stateAdvice)
 	case !first:
 		return inconclusive("The service ran in the first trial, but in a later one %v before any fault. %s", err, stateAdvice)
 	case errors.Is(err, errNoRoutine):

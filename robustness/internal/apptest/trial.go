@@ -85,7 +85,7 @@ func (r *trials) perform(s *service, tr *trial, first, fresh bool) {
 	switch err = cmp.Or(context.Cause(s.running), err); {
 	case errors.Is(err, errNotApplicable):
 	case isUnmet(err):
-		tr.verdict = inconclusive("%s was not tested, because %v. Raise --for, or leave it out of --faults.", tr.kind.Name, err)
+		tr.verdict = inconclusive("%s was not tested, because %v. %s", tr.name(), err, untestedAdvice(tr))
 	case err != nil && !s.injected.Load():
 		tr.verdict, tr.disturbed, tr.last = r.notReady(s, first, started, err), isDisturbed(err), true
 	case err != nil:
@@ -123,7 +123,26 @@ func (r *trials) inject(own context.Context, s *service, tr *trial) error {
 		step.For += period
 	}
 	patience := max(r.For, minPatience)
-	return s.carryOut(s.running, own, &injection{kind: tr.kind, step: step, aim: aim, patience: patience}, patience)
+	f := &injection{kind: tr.kind, step: step, aim: aim, patience: patience}
+	if aim.isLease && !aim.lease.Rewritten {
+		return s.expireInUse(own, f)
+	}
+	return s.carryOut(s.running, own, f, patience)
+}
+
+// expireInUse carries out lost-lease. If the service was about to let go of the lease anyway, it takes the next one, until its patience ends.
+func (s *service) expireInUse(own context.Context, f *injection) error {
+	for began := time.Now(); ; {
+		if err := s.carryOut(s.running, own, f, 0); err != nil || s.faults[len(s.faults)-1].Reached != "" {
+			return err
+		}
+		next, found := f.aim, false
+		hasNext := func() bool { next.lease, found = s.checker.Successor(f.aim.lease); return found }
+		if time.Since(began) > f.patience || !await(own, f.patience, hasNext) {
+			return nil
+		}
+		f = &injection{kind: f.kind, step: f.step, aim: next, patience: f.patience}
+	}
 }
 
 // judge waits for the service to recover from the faults of a trial, which are healed, and runs the check.
@@ -138,6 +157,7 @@ func (r *trials) judge(s *service, tr *trial, faults []history.Fault) verdict {
 	healed := time.Now()
 	recovered := len(faults) == 0 || r.awaitRecovery(s, healed) && !s.checker.Idle()
 	tr.findings = s.checker.Findings(r.Recovery / 2)
+	awaited := cmp.Or(s.checker.Undecided(), "steady traffic, other than puts by etcdctl or quoinctl")
 	crash, spoiled := s.unstable(healed), s.checker.Spoiled()
 	crashLoop := !recovered && crash != nil && len(s.exitsSince(healed)) >= crashLoopExits*r.Instances
 	var checkErr error
@@ -167,12 +187,19 @@ func (r *trials) judge(s *service, tr *trial, faults []history.Fault) verdict {
 		tr.last = true
 		return unfinished(checkErr)
 	case !recovered:
-		return inconclusive("Nothing shows that the service's whole routine runs again after %s. "+
-			"If it uses the cluster rarely or recovers slowly, raise --learn and --recovery. Puts by etcdctl or quoinctl do not count.", last.Kind)
+		return inconclusive("Nothing shows that the service's whole routine runs again after %s: the lab still waits for %s. "+
+			"If it uses the cluster rarely or recovers slowly, raise --learn and --recovery.", last.Kind, awaited)
 	case len(tested) > 0:
 		return passed("The service's traffic shows no failure after %s.", strings.Join(tested, ", "))
 	case len(faults) > 0:
-		return inconclusive("%s was not tested, because it did not reach the service. Raise --for, or leave it out of --faults.", last.Kind)
+		return inconclusive("%s was not tested, because it did not reach the service. %s", tr.name(), untestedAdvice(tr))
 	}
 	return inconclusive("The command ran, but no fault reached a client. Use the cluster after `quoin-lab inject FAULT`, or select --faults.")
+}
+
+func untestedAdvice(tr *trial) string {
+	if tr.target != "" {
+		return "If its " + tr.target + " is rare, raise --for. If that belongs only to its startup, raise --learn."
+	}
+	return "Raise --for, or leave it out of --faults."
 }

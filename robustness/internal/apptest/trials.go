@@ -50,7 +50,8 @@ func (t *Test) newTrials(open opener, notes *timeline) *trials {
 	return r
 }
 
-// adapt fits the trials that have not started to the routine. It drops those of a fault that does not apply, and adds one for each further aim.
+// adapt fits the trials that have not started to the routine. It drops those of a fault that does not apply, and adds one for each
+// further aim.
 func (r *trials) adapt(started int) {
 	all := slices.Clone(r.all[:started])
 	for i, tr := range r.all {

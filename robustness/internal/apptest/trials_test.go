@@ -179,3 +179,33 @@ func TestSplitBrainNeedsTwoInstancesToFail(t *testing.T) {
 		g.run(t, nil).expect(t, report.Failed, "when instance 2 had taken over that write", "(split-brain of instance 1")
 	}
 }
+
+func TestALeaseThatTheServiceLetsGoIsReplacedByTheNext(t *testing.T) {
+	t.Parallel()
+	serviceOf(func(t *task) {
+		for first := true; t.sleep(time.Second / 10); first = false {
+			lease, err := t.grant(5 * time.Second)
+			for n := 0; err == nil && (!first || n < 16) && t.sleep(time.Second); n++ { // It stops just as the lab has learned.
+				err = t.renew(lease)
+			}
+		}
+	}).run(t, func(o *Options) {
+		o.Faults = slices.DeleteFunc(o.Faults, func(k Kind) bool { return k.Name != lostLease })
+	}).expect(t, report.Passed, "it did not reach a client", "no failure after lost-lease")
+}
+
+func TestAWatchFromAFutureRevisionTestsNothing(t *testing.T) {
+	t.Parallel()
+	serviceOf(func(t *task) {
+		for t.sleep(time.Second) {
+			_, _ = t.watch("routes/", new(int64(501)), forever, func() error { return nil }) // It is opened again.
+		}
+	}).run(t, nil).expect(t, report.Inconclusive, `"routes/" from revision 501`, dirVariable)
+}
+
+func TestTheFormerLeaderIsNamedIfItNeverCampaignsAgain(t *testing.T) {
+	t.Parallel()
+	g := serviceOf((*task).lock)
+	g.instances, g.mistake = 2, "campaigns once"
+	g.run(t, nil).expect(t, report.Failed, "Instance 1 lost the lock", "must campaign again")
+}

@@ -160,6 +160,7 @@ func (c *instance) export(findings []finding) (list []history.ClientFinding) {
 		return cmp.Or(slices.Compare(rank(a), rank(b)), cmp.Compare(a.since, b.since), cmp.Compare(a.key, b.key), cmp.Compare(a.evidence, b.evidence))
 	})
 	for _, f := range merge(findings) {
+		f = c.withRoles(f)
 		if key := c.provokedBy(f); key != "" && c.policy.fails(f) {
 			f.remedy += fmt.Sprintf(" The lab had just rewritten %s; if the service relies on being its only writer, add --no-writes.", quote(key))
 		}
@@ -194,7 +195,7 @@ func merge(findings []finding) (merged []finding) {
 		}
 	}
 	for i, keys := range affected {
-		merged[i].evidence += " It also caused " + enumerate(slices.Compact(slices.Sorted(slices.Values(keys)))) + "."
+		merged[i].evidence += " The fault also caused " + enumerate(slices.Compact(slices.Sorted(slices.Values(keys)))) + "."
 	}
 	return merged
 }
@@ -207,5 +208,6 @@ func Explains(f history.ClientFinding) bool {
 
 // SameBug reports whether findings of two trials or instances are about the same mistake. The names in their keys may differ.
 func SameBug(a, b history.ClientFinding) bool {
-	return a.Name == b.Name && a.Fails == b.Fails && activity{key: a.Key}.outline() == activity{key: b.Key}.outline()
+	subject := func(f history.ClientFinding) activity { return activity{key: cmp.Or(f.Key, f.Evidence)}.outline() }
+	return a.Name == b.Name && a.Fails == b.Fails && (subject(a) == subject(b) || a.Name == restarted.Name)
 }

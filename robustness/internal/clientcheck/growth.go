@@ -82,8 +82,9 @@ func (c *instance) leakedWatches() (list []finding) {
 		}
 		f := finding{
 			rule: leakedWatch, key: keys.String(), since: w.added, fault: c.stoppedBy(w.added), root: "leak",
-			evidence: fmt.Sprintf("the service has had %d watches on %s since %s, and had %d before the fault.", w.live, keys, seconds(w.added), usual.watchers),
-			remedy:   "Cancel the old watch before opening a new one.",
+			evidence: fmt.Sprintf("the service has had %d watches on %s since %s, and had %d before the fault.",
+				w.live, keys, seconds(w.added), usual.watchers),
+			remedy: "Cancel the old watch before opening a new one.",
 		}
 		if c.lockChanged(w.added - aftermath) {
 			f.doubt = "A lock has passed to another holder, which may need one more."

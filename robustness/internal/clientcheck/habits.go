@@ -198,7 +198,8 @@ func (c *instance) completed(request proto.Message, e effects) {
 	fenced := false
 	for _, a := range activitiesOf(request) {
 		if a.verb == writing && !e.writes[a.key] {
-			fenced = fenced || c.learned != 0 && c.routine.habits[a.family()].isRegular() && !comparesKey(request, a.key)
+			isRoutine := c.learned != 0 && c.routine.habits[a.family()].isRegular()
+			fenced = fenced || isRoutine && !comparesKey(request, a.key)
 			c.thwarted(conflict, a)
 			if c.rewritten[a.key] && c.guarded[oneKey(a.key)] {
 				c.spoiled = a.key

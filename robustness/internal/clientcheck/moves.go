@@ -1,6 +1,7 @@
 package clientcheck
 
 import (
+	"fmt"
 	"iter"
 	"slices"
 	"time"
@@ -91,3 +92,27 @@ func (c *instance) keyHasMoved(r *registration) bool {
 
 // isAlive reports whether the lease is renewed, or too young for that.
 func (l *lease) isAlive(now time.Duration) bool { return l.held(now) || l.sent == 0 && now <= l.due() }
+
+// withRoles explains a part of the routine that was given up when a lock passed, and that has not moved. The mistake may be that of
+// another instance.
+func (c *instance) withRoles(f finding) finding {
+	if f.chosenBy == 0 || c.alone() {
+		return f
+	}
+	for _, one := range c.instances {
+		i := slices.IndexFunc(one.routine.tenures, func(t *tenure) bool { return t.lost != 0 && f.chosenBy >= t.lost-t.lock.lease.ttl })
+		switch {
+		case i < 0:
+		case one == c:
+			f.evidence += fmt.Sprintf(" It lost the lock %s, and no other instance has taken this up.", quote(one.routine.tenures[i].lock.key))
+			f.remedy = "Check that the next leader notices its election, and starts the work."
+			return f
+		default:
+			f.evidence += fmt.Sprintf(" Instance %d lost the lock %s, and has not begun to wait for it in this way.",
+				one.number, quote(one.routine.tenures[i].lock.key))
+			f.remedy = "A former leader must campaign again, or exit."
+			return f
+		}
+	}
+	return f
+}

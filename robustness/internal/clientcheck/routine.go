@@ -196,23 +196,39 @@ func (c *instance) idle() bool {
 	return c.blind == "" && c.lastSuccess() <= c.lastHealed() && !slices.ContainsFunc(c.unrecovered(), c.policy.Ignore.match)
 }
 
-// Undecided reports whether time alone may still bring a finding: a key is about to expire, or a request is not yet due.
-func (c *Checker) Undecided() bool {
+// Undecided returns what may still become a finding by time alone, such as a key that is about to expire, or "".
+func (c *Checker) Undecided() string {
 	defer c.lock()()
-	return slices.ContainsFunc(c.instances, (*instance).undecided)
+	for _, one := range c.instances {
+		if what := one.undecided(); what != "" && one.alone() {
+			return what
+		} else if what != "" {
+			return fmt.Sprintf("%s in instance %d", what, one.number)
+		}
+	}
+	return ""
 }
 
-func (c *instance) undecided() bool {
+func (c *instance) undecided() string {
 	for a, h := range c.routine.habits {
 		failing := h.last != 0 && h.failure.last > c.lastHealed() && c.now-h.failure.last < pollInterval && h.failure.cause != conflict
-		if (failing && h.failure.count < minRepeats || c.hasStopped(a, h) && !c.isDue(h)) && !c.policy.Ignore.match(c.explain(a, h)) {
-			return true
+		pending := failing && h.failure.count < minRepeats && a != renewals || c.hasStopped(a, h) && !c.isDue(h)
+		if pending && !c.policy.Ignore.match(c.explain(a, h)) {
+			return "the next request for " + h.subject(a)
 		}
 	}
 	for _, n := range c.conns {
 		if n.silence.suspect(c.now) {
-			return true
+			return "the end of a dead connection to " + n.member
 		}
 	}
-	return c.anyRegistration(c.isExpiring) || slices.ContainsFunc(c.routine.tenures, c.maySplit)
+	for _, r := range c.registrations {
+		if c.isExpiring(r) {
+			return "the next renewal of " + quote(r.key)
+		}
+	}
+	if slices.ContainsFunc(c.routine.tenures, c.maySplit) {
+		return "the last write of the former leader"
+	}
+	return ""
 }

@@ -382,11 +382,11 @@ func TestTheVerdictWaitsForWhatIsNotYetDue(t *testing.T) {
 		w.Learn()
 		w.fault()
 		resume(w)
-		if w.wait(1); !w.Undecided() {
+		if w.wait(1); w.Undecided() == "" {
 			t.Errorf("decided after only the %s", name)
 		}
 		w.repeat(1, w.poll("a"), w.renew(1))
-		if w.Undecided() {
+		if w.Undecided() != "" {
 			t.Error("undecided after both")
 		}
 	}

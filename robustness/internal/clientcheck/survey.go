@@ -19,6 +19,8 @@ type Routine struct {
 	Leases []Lease
 	// HoldsLock means that it keeps a key alive that it has acquired with a comparison.
 	HoldsLock bool
+	// Ahead names a watch that waits for a revision which the cluster has not reached, or is empty.
+	Ahead string
 	// Period is the longest interval of a request.
 	Period time.Duration
 	// Startup is how long after its first request the application last did something that is no part of the routine.
@@ -124,8 +126,8 @@ func (c *instance) clause() string {
 	for key := range c.routine.keys {
 		subjects[renewing] = append(subjects[renewing], quote(key))
 	}
-	for a, h := range c.routine.habits {
-		if h.regular {
+	for _, a := range append(c.distinctRequests(), renewals) {
+		if h := c.routine.habits[a]; h.isRegular() {
 			subjects[a.verb] = append(subjects[a.verb], h.subject(a))
 		}
 	}
@@ -158,6 +160,8 @@ func (c *instance) addTo(r *Routine) {
 	for _, w := range c.watches {
 		if !c.isRegular(w) {
 			r.Startup = max(r.Startup, w.closed-c.routine.began)
+		} else if w.awaited > max(c.store.revision, 1)+1 {
+			r.Ahead = fmt.Sprintf("%s from revision %d", w.keys, w.awaited)
 		}
 	}
 }
@@ -217,6 +221,18 @@ func (c *instance) regularLeases() (list []Lease) {
 		list = []Lease{{instance: c.number}}
 	}
 	return list
+}
+
+// Successor returns the youngest lease that an instance renews in place of one that it has let go, and reports whether there is one.
+func (c *Checker) Successor(former Lease) (next Lease, ok bool) {
+	defer c.lock()()
+	one := c.instances[max(former.instance-1, 0)]
+	for id, l := range one.leases {
+		if l.held(c.now) && l.ttl == former.ttl && id != former.ID && (!ok || l.first > next.created) {
+			next, ok = Lease{ID: id, instance: former.instance, ttl: l.ttl, created: l.first}, true
+		}
+	}
+	return next, ok
 }
 
 // LearnFactor times the argument of Learning is enough to learn whatever began within it.

@@ -20,6 +20,8 @@ type watch struct {
 	open, live int
 	// next is the first revision that no watcher has delivered or skipped, or 0.
 	next int64
+	// awaited is the start of its latest watcher if that was a future revision, and otherwise 0.
+	awaited int64
 	// unanchored is when a watcher last started without a revision, although the application had read or watched the keys before.
 	unanchored time.Duration
 	// queued means that the key is an entry in the queue of a lock or an election.
@@ -117,6 +119,9 @@ func (c *instance) created(w *watcher, revision int64) {
 	start := w.request.StartRevision
 	if start <= 0 {
 		start = revision + 1
+	}
+	if w.awaited = 0; start > revision+1 {
+		w.awaited = start
 	}
 	c.findGap(w, start)
 	w.next, w.created = max(w.next, start), true

@@ -115,6 +115,17 @@ func (n *Network) Set(r Rules) {
 	n.changed.Broadcast()
 }
 
+// ResetClients resets the connections of all clients.
+func (n *Network) ResetClients() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for c := range n.conns {
+		if !c.port.peer {
+			c.reset()
+		}
+	}
+}
+
 // Affected returns the number of client connections on which the current rules have interrupted a call.
 func (n *Network) Affected() int {
 	n.mu.Lock()
