@@ -72,9 +72,6 @@ func generate(seed uint64, wrong bool) generated {
 	return g
 }
 
-// keepsNames reports whether the service takes the same names in each trial.
-func (g generated) keepsNames() bool { return g.seed%5 == 0 }
-
 func (g generated) String() string {
 	var names []string
 	for _, h := range g.habits {
@@ -82,6 +79,9 @@ func (g generated) String() string {
 	}
 	return fmt.Sprintf("seed %d: %d × %s, mistake %q, exits %t", g.seed, g.instances, strings.Join(names, "+"), g.mistake, g.exits)
 }
+
+// namesAreWords reports whether the names of a seed have no digit.
+func namesAreWords(seed uint64) bool { return seed%3 == 0 }
 
 // names returns a source of names in one of the styles that services use.
 func names(seed uint64) func() string {
@@ -173,10 +173,6 @@ func (g generated) run(t *testing.T, change func(*Options)) (r result) {
 		open := func(ctx context.Context, p place) (*stage, error) {
 			s := test.newStage(ctx, p)
 			m, bittenHere := newModel(s.checker), new(atomic.Bool)
-			newName := newName
-			if g.keepsNames() {
-				newName = names(g.seed)
-			}
 			s.ctx = context.WithValue(s.ctx, modelKey{}, m)
 			for _, key := range []string{"signal", "rules/1", "changed/users"} {
 				_ = m.put(&pb.PutRequest{Key: []byte(key)}) // it has no lease
@@ -264,7 +260,7 @@ func TestMistakesAreFound(t *testing.T) {
 		if r.Verdict != report.Failed {
 			notFailed[g.habits[0].name+": "+g.mistake]++
 			t.Log(r.log)
-		} else if g.keepsNames() {
+		} else if seed%5 == 0 && !namesAreWords(seed) { // A hint cannot tell such a name from the fixed part of a key.
 			expectHintsSilence(t, g, r)
 		}
 	}
