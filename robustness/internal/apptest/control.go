@@ -22,8 +22,8 @@ import (
 // The variables through which the command finds the lab.
 const urlVariable, tokenVariable = "QUOIN_LAB_URL", "QUOIN_LAB_TOKEN"
 
-// patienceOnDemand is how long a request waits for the precondition of its fault. A test may just have started its client.
-const patienceOnDemand = 5 * time.Second
+// onDemandTimeout is how long a request waits for the precondition of its fault. A test may just have started its client.
+const onDemandTimeout = 5 * time.Second
 
 // reply is the body of a response of the control API.
 type reply struct {
@@ -111,7 +111,7 @@ func (c *control) serve(ctx context.Context, r *http.Request, action func(contex
 		c.injector.timeline.note("the command controls the faults from now on")
 	}
 	c.stopFaults()
-	switch body, err := action(ctx, &injection{kind: k, prefix: prefix, patience: patienceOnDemand}); {
+	switch body, err := action(ctx, &injection{kind: k, prefix: prefix, timeout: onDemandTimeout}); {
 	case isUnmet(err):
 		return http.StatusConflict, reply{Message: err.Error()}
 	case err != nil:

@@ -59,8 +59,8 @@ type injection struct {
 	prefix string
 	// aim is the part of a service's routine that the fault must hit. Its zero value leaves the choice to the fault.
 	aim aim
-	// patience bounds the wait for a precondition.
-	patience time.Duration
+	// timeout bounds the wait for a precondition.
+	timeout time.Duration
 	// reach describes how the fault has reached clients, or returns "". begin sets it.
 	reach func() string
 	// undo, if set, is what healing needs besides lifting the network's rules and starting the members.
@@ -112,14 +112,14 @@ func (in *injector) inject(ctx context.Context, f *injection) error {
 	return in.check(ctx, f.kind, f.kind.inject(f, ctx))
 }
 
-// carryOut injects one of the lab's own faults, holds it and heals it. It waits at most patience for the fault to reach a client. Once own
+// carryOut injects one of the lab's own faults, holds it and heals it. It waits at most timeout for the fault to reach a client. Once own
 // is done, it heals at once. If ctx is done too, the fault stays active.
-func (in *injector) carryOut(ctx, own context.Context, f *injection, patience time.Duration) error {
+func (in *injector) carryOut(ctx, own context.Context, f *injection, timeout time.Duration) error {
 	if err := in.inject(ctx, f); err != nil {
 		return err
 	}
 	if f.kind.hold > 0 {
-		await(own, patience, func() bool { return f.reach() != "" })
+		await(own, timeout, func() bool { return f.reach() != "" })
 	}
 	if !f.kind.oneShot {
 		_ = sleep.For(own, time.Duration(f.step.For)) // The fault is healed either way.

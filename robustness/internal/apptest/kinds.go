@@ -30,7 +30,7 @@ type Kind struct {
 	quick, slow bool
 	// stops means that its targets refuse connections for a while.
 	stops bool
-	// long means that it outlasts the backoff and the patience of many clients.
+	// long means that it outlasts the retries of many clients.
 	long bool
 }
 

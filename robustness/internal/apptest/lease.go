@@ -37,7 +37,7 @@ func (f *injection) expireLease(ctx context.Context) error {
 		return f.expireKey(ctx, f.aim.lease.Key)
 	}
 	var leases []lease
-	if !await(ctx, f.patience, func() bool { leases = f.heldLeases(ctx); return len(leases) > 0 }) {
+	if !await(ctx, f.timeout, func() bool { leases = f.heldLeases(ctx); return len(leases) > 0 }) {
 		if f.prefix != "" {
 			return unmet(fmt.Sprintf("no key that starts with %q has a lease with a TTL of at most %d s", f.prefix, f.maxTTLSeconds()))
 		}
@@ -70,13 +70,13 @@ func (f *injection) expireLease(ctx context.Context) error {
 	return nil
 }
 
-func (f *injection) maxTTLSeconds() int64 { return int64(max(maxTTL, f.patience) / time.Second) }
+func (f *injection) maxTTLSeconds() int64 { return int64(max(maxTTL, f.timeout) / time.Second) }
 
 // expireKey stalls the puts with which a service keeps a key alive, until the key has expired.
 func (f *injection) expireKey(ctx context.Context, key string) error {
 	f.begin(fmt.Sprintf("cutting off the writer of %.80q until its lease expires", key), f.affected)
 	f.net.Set(relay.Rules{Stall: func(x relay.Exchange) bool { return clientcheck.PutOf(key).AskedIn(x.Request) }})
-	expired := await(ctx, max(maxTTL, f.patience), func() bool {
+	expired := await(ctx, max(maxTTL, f.timeout), func() bool {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
 		r, err := f.members[0].Range(ctx, &pb.RangeRequest{Key: []byte(key), CountOnly: true})

@@ -33,7 +33,7 @@ func (m *model) inject(ctx context.Context, f *injection, k Kind) error {
 		}
 	}
 	watched := holds(func() bool { return slices.ContainsFunc(slices.Collect(maps.Keys(m.conns)), watching) })
-	if k.Name == compactedWatch && !await(ctx, f.patience, watched) {
+	if k.Name == compactedWatch && !await(ctx, f.timeout, watched) {
 		return unmet("no client has a watch")
 	}
 	m.locked(func() { m.hits = 0 })
@@ -80,10 +80,10 @@ func (m *model) inject(ctx context.Context, f *injection, k Kind) error {
 		target := f.aim.lease
 		if target.Rewritten {
 			set(modelFault{key: target.Key}, func() {})
-			await(ctx, f.patience, holds(func() bool { return m.keys[target.Key] == nil }))
+			await(ctx, f.timeout, holds(func() bool { return m.keys[target.Key] == nil }))
 		} else {
 			set(modelFault{lease: target.ID}, func() {})
-			await(ctx, f.patience, holds(func() bool { return m.leases[target.ID] == nil }))
+			await(ctx, f.timeout, holds(func() bool { return m.leases[target.ID] == nil }))
 		}
 	}
 	f.prove("it is active")

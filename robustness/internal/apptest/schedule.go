@@ -14,8 +14,8 @@ import (
 const (
 	// warmUp is the time between a test's first request and the first fault. It is short, so that a short test still meets a fault.
 	warmUp = time.Second / 2
-	// minPatience is how long a fault waits to reach a client, before its planned time begins.
-	minPatience = 10 * time.Second
+	// minReachTimeout is how long a fault waits to reach a client, before its planned time begins.
+	minReachTimeout = 10 * time.Second
 )
 
 // schedule injects faults into a test, in an order that the seed determines.
@@ -75,7 +75,7 @@ func (s schedule) run(ctx, own context.Context, in *injector) {
 		}
 		before, err := in.net.Traffic(relay.All), error(unmet("no client writes"))
 		if applies {
-			err = in.carryOut(ctx, own, &injection{kind: k, step: step, patience: warmUp}, minPatience)
+			err = in.carryOut(ctx, own, &injection{kind: k, step: step, timeout: warmUp}, minReachTimeout)
 		}
 		switch pause = 0; {
 		case err == nil:

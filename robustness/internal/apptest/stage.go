@@ -75,7 +75,7 @@ func (t *Test) newStage(ctx context.Context, p place) *stage {
 
 func (s *stage) onClose(cleanup func() error) { s.cleanups = append(s.cleanups, cleanup) }
 
-// close stops all processes. It returns why the stage has ended early, or else the error of a cleanup.
+// close stops all processes. It returns why the stage was aborted, or else the error of a cleanup.
 func (s *stage) close() error {
 	cause := context.Cause(s.ctx)
 	var err error
@@ -170,7 +170,7 @@ func (s *stage) serveControl(a addresses) (url string, err error) {
 	return a.controlURL(listener.Addr().(*net.TCPAddr).Port), nil
 }
 
-// record returns what has happened on the stage so far, without a verdict.
+// record returns what has happened on the stage, without a verdict.
 func (t *Test) record(s *stage) *history.Record {
 	r := t.newRecord(s.timeline.started)
 	r.Faults, r.Command.Timeline = slices.Clone(s.faults), s.timeline.lines()

@@ -56,14 +56,14 @@ func isClosed(c chan struct{}) bool {
 // startService starts one instance after another, and reports how many have had a successful request. The service of the first trial
 // starts alone. The others get the keys that were put for it.
 func (r *trials) startService(s *service, first bool) (started int, err error) {
-	began, patience := time.Now(), max(r.For, minStartup)
+	began, timeout := time.Now(), max(r.For, minStartup)
 	if !first {
 		select {
 		case <-r.survey.started:
 		case <-s.running.Done():
 			return 0, context.Cause(s.running)
 		}
-		patience = minStartup + 3*r.survey.startup
+		timeout = minStartup + 3*r.survey.startup
 		for _, put := range r.survey.seeder.Seeds() {
 			err := retry(s.running, "put the keys of the first trial", func(ctx context.Context) error {
 				_, err := s.members[0].Put(ctx, put)
@@ -76,11 +76,11 @@ func (r *trials) startService(s *service, first bool) (started int, err error) {
 	}
 	for ; started < r.Instances; started++ {
 		s.launch(started)
-		if !await(s.running, patience, func() bool { return s.checker.Started(started) }) {
+		if !await(s.running, timeout, func() bool { return s.checker.Started(started) }) {
 			return started, cmp.Or(context.Cause(s.running), errSilent)
 		}
 		if started == 0 {
-			patience = minStartup + 3*time.Since(began)
+			timeout = minStartup + 3*time.Since(began)
 		}
 	}
 	if first {

@@ -10,7 +10,7 @@ import (
 	"quoin.dev/quoin/robustness/report"
 )
 
-// summarize returns the records of the trials, and that of the whole run. aborted is why that has ended early, if it has.
+// summarize returns the records of the trials, and that of the whole run. aborted is why that was aborted, or nil.
 func (r *trials) summarize(aborted error) Result {
 	done := slices.DeleteFunc(slices.Clone(r.all), func(tr *trial) bool { return tr.result == "" })
 	position := func(tr *trial) int {

@@ -122,15 +122,15 @@ func (r *trials) inject(own context.Context, s *service, tr *trial) error {
 	default:
 		step.For += period
 	}
-	patience := max(r.For, minPatience)
-	f := &injection{kind: tr.kind, step: step, aim: aim, patience: patience}
+	timeout := max(r.For, minReachTimeout)
+	f := &injection{kind: tr.kind, step: step, aim: aim, timeout: timeout}
 	if aim.isLease && !aim.lease.Rewritten {
 		return s.expireInUse(own, f)
 	}
-	return s.carryOut(s.running, own, f, patience)
+	return s.carryOut(s.running, own, f, timeout)
 }
 
-// expireInUse carries out lost-lease. If the service was about to let go of the lease anyway, it takes the next one, until its patience ends.
+// expireInUse carries out lost-lease. If the service was about to let go of the lease anyway, it takes the next one, until f.timeout has passed.
 func (s *service) expireInUse(own context.Context, f *injection) error {
 	for began := time.Now(); ; {
 		if err := s.carryOut(s.running, own, f, 0); err != nil || s.faults[len(s.faults)-1].Reached != "" {
@@ -138,10 +138,10 @@ func (s *service) expireInUse(own context.Context, f *injection) error {
 		}
 		next, found := f.aim, false
 		hasNext := func() bool { next.lease, found = s.checker.Successor(f.aim.lease); return found }
-		if time.Since(began) > f.patience || !await(own, f.patience, hasNext) {
+		if time.Since(began) > f.timeout || !await(own, f.timeout, hasNext) {
 			return nil
 		}
-		f = &injection{kind: f.kind, step: f.step, aim: next, patience: f.patience}
+		f = &injection{kind: f.kind, step: f.step, aim: next, timeout: f.timeout}
 	}
 }
 

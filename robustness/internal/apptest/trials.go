@@ -17,7 +17,7 @@ type trials struct {
 	open     opener
 	timeline *timeline
 	survey   *survey
-	// all has the trials that are known so far, in the order in which they start. Only the goroutine of run uses it.
+	// all has the trials that are known, in the order in which they start. Only the goroutine of run uses it.
 	all []*trial
 }
 
@@ -65,7 +65,7 @@ func (r *trials) adapt(started int) {
 	r.all = all
 }
 
-var errCutShort = errors.New("another trial has ended the run")
+var errCutShort = errors.New("another trial has stopped the run")
 
 // run runs up to jobs trials at once, until each has a verdict or one is the last. crowded means that it has given up, because a service
 // that started alone did not keep running beside others.

@@ -20,7 +20,7 @@ import (
 const labKey = "~quoin-lab"
 
 func (f *injection) compactWatches(ctx context.Context) error {
-	if !await(ctx, f.patience, func() bool { return f.net.Traffic(relay.All).Watches > 0 }) {
+	if !await(ctx, f.timeout, func() bool { return f.net.Traffic(relay.All).Watches > 0 }) {
 		return unmet("no client has a watch")
 	}
 	f.begin("disconnecting the watchers", f.affected)

@@ -42,7 +42,7 @@ func newRoutine() routine { return routine{habits: map[activity]*habit{}} }
 // maxListed bounds the keys that a sentence names.
 const maxListed = 3
 
-// survey derives the routine from the traffic so far.
+// survey derives the routine from the traffic up to now.
 func (c *instance) survey() {
 	r := &c.routine
 	r.seen, r.watches, r.keys, r.tenures = map[activity]bool{}, map[keyRange]usualWatch{}, map[string]bool{}, nil

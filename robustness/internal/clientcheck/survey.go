@@ -85,7 +85,7 @@ func (c *Checker) shareIntervals() {
 	}
 }
 
-// Routine returns the routine with its current leases. Before Learn, it is that of the traffic so far.
+// Routine returns the routine with its current leases. Before Learn, it is that of the traffic up to now.
 func (c *Checker) Routine() Routine {
 	defer c.lock()()
 	return c.describe()
