@@ -152,7 +152,7 @@ func TestWritesOvertakeAHeldWatch(t *testing.T) {
 func TestASelectedRequestIsDroppedOrStalled(t *testing.T) {
 	listener, server, s := must(net.Listen("tcp", "127.0.0.1:0")), grpc.NewServer(), new(store)
 	pb.RegisterKVServer(server, s)
-	go server.Serve(listener)
+	go func() { _ = server.Serve(listener) }() // It returns when the server is stopped.
 	defer server.Stop()
 	n, address := relayTo(t, listener)
 	put := func(key string) error {
