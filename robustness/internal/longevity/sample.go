@@ -79,13 +79,25 @@ func (c *cluster) scrape(ctx context.Context, p *launch.Member) (series, gauges 
 func (c *cluster) measureProcess(ctx context.Context, p *launch.Member, into *aging.Process) error {
 	series, gauges, err := c.scrape(ctx, p)
 	into.Series, into.Gauges = len(series), gauges
-	return cmp.Or(err, filepath.WalkDir(p.Dir, func(_ string, _ fs.DirEntry, err error) error {
+	return cmp.Or(err, filepath.WalkDir(p.Dir, func(_ string, entry fs.DirEntry, err error) error {
 		if os.IsNotExist(err) { // The process deletes files meanwhile.
 			return nil
 		}
-		into.Files++
+		if err == nil && !awaitsPurge(entry) {
+			into.Files++
+		}
 		return err
 	}))
+}
+
+// awaitsPurge reports whether a file is a raft snapshot that no purge has seen yet. The number of those follows the write rate.
+func awaitsPurge(entry fs.DirEntry) bool {
+	const purgeInterval, margin = 30 * time.Second, 5 * time.Second
+	if filepath.Ext(entry.Name()) != ".snap" {
+		return false
+	}
+	info, err := entry.Info()
+	return err != nil || time.Since(info.ModTime()) < purgeInterval+margin
 }
 
 // measureHeap reads the size of the heap after two garbage collections, which it takes to empty a sync.Pool.
