@@ -139,7 +139,8 @@ func (a *app) job(ctx context.Context, f *selectionFlags) (*rebuild.Job, catalog
 		return nil, cat, err
 	}
 	agent.WarnOfWrongDates(a.log, p.Timeline)
-	if t := p.Timeline; !f.At.IsZero() && f.At.After(t.Reach(p.Copy).Time()) {
+	beyondIncrements := !f.At.IsZero() && f.At.After(p.Timeline.Reach(p.Copy).Time())
+	if beyondIncrements && !p.Timeline.WasIdle(p.Revision, f.At, time.Now()) {
 		if f.forUndo {
 			return nil, cat, &catalog.OutageError{Candidates: catalog.Span{First: p.Revision}}
 		}

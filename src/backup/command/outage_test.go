@@ -60,6 +60,12 @@ func TestTimeInAStallIsRefused(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	stop := s.run()
+	quiet := s.now()
+	for range 2 { // the second request proves that the first has been answered
+		polled := make(chan struct{})
+		s.onNextStatus.Store(new(func() { close(polled) }))
+		<-polled
+	}
 	during := make(chan string, 1)
 	s.onNextStatus.Store(new(func() {
 		s.put(0, "precious")
@@ -71,6 +77,7 @@ func TestTimeInAStallIsRefused(t *testing.T) {
 	s.put(0, "b")
 	stop()
 	s.expect(1, "revision from 1 to 2", "fetch", s.fresh(), <-during)
+	s.expect(0, "revision 1 ", "fetch", s.fresh(), quiet)
 	s.expect(0, "revision 2 ", "fetch", s.fresh(), after)
 }
 
@@ -89,5 +96,42 @@ func TestOnlyUndoRefusesATimeThatNoIncrementsCover(t *testing.T) {
 	})
 	if code != 1 || !strings.Contains(out.String(), "revision 2 or any later one") {
 		t.Errorf("exit code %d: %s", code, &out)
+	}
+}
+
+func TestQuietTimeBeforeAnOutageIsExact(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	stop := s.run()
+	s.put(0, "precious")
+	s.await(reaches(2))
+	quiet := s.now()
+	stop()
+	if out := s.expect(0, "revision 2 ", "fetch", s.fresh(), quiet); strings.Contains(out, "no increments cover") {
+		t.Errorf("got a warning for a time at which the backup was running: %s", out)
+	}
+	down := s.now()
+	s.put(0, "mistake")
+	stop = s.start()
+	s.await(reaches(3))
+	stop()
+	s.expect(0, "revision 2 ", "fetch", s.fresh(), quiet)
+	s.expect(1, "revision from 2 to 3", "fetch", s.fresh(), down)
+}
+
+func TestIdleNoteExpiresWithTheCopiesThatNeedIt(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.run()()
+	s.put(0, "a")
+	s.expect(0, "", "once", "--keep=1ms")
+	if notes := s.files("idle_*"); len(notes) != 1 {
+		t.Fatalf("got the notes %v, want the one about the first copy's revision", notes)
+	}
+	for range 3 { // the last three copies are always kept
+		s.expect(0, "", "once", "--keep=1ms")
+	}
+	if notes := s.files("idle_*"); len(notes) != 0 {
+		t.Errorf("retention has left %v", notes)
 	}
 }

@@ -1,14 +1,18 @@
 package agent
 
 import (
+	"context"
 	"math"
 	"time"
+
+	"go.uber.org/zap"
 
 	"quoin.dev/backup/internal/catalog"
 )
 
 // A revision is dated when it arrives. That is much too late for those that were written before the session, or while the follower
-// could not read its watch. The increments name those revisions, so that no restore relies on their dates.
+// could not read its watch. The increments name those revisions, so that no restore relies on their dates. A note says until
+// when the cluster was idle before them, so that a restore to an earlier time is still exact.
 
 // maxDelay is how long the follower may neglect its watch before the revisions that wait count as late.
 const maxDelay = 2 * time.Second
@@ -32,8 +36,24 @@ func (f *follower) markLate() {
 	if next := max(f.complete.revision, f.open.revision) + 1; status.Revision >= next {
 		if f.late.Last <= f.stored.Load() {
 			f.late.First = next
+			f.noteIdle()
 		}
 		f.late.Last = status.Revision
+	}
+}
+
+// noteIdle records the last poll, unless a write has arrived since. It gives up quickly: without the note, a restore only refuses
+// more times.
+func (f *follower) noteIdle() {
+	idle := f.idle
+	f.idle = Status{}
+	if idle.Revision != f.complete.revision || !f.restorable.Load() || f.startUnproven() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(f.ctx), maxDelay)
+	defer cancel()
+	if err := f.Archive.NoteIdle(ctx, f.timeline.ID, idle.Revision, idle.Time); err != nil {
+		f.Log.Info("could not record until when the cluster was idle", zap.Error(err))
 	}
 }
 

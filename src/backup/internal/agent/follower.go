@@ -75,6 +75,7 @@ type follower struct {
 
 	late      catalog.Span // revisions that arrive long after they were written
 	attentive time.Time    // when the loop was last ready for a batch
+	idle      Status       // the last poll that found no write after complete; zero once it is noted
 }
 
 type position struct {
@@ -106,6 +107,7 @@ func (f *follower) run(ctx context.Context, stop <-chan struct{}, sessions chan 
 	}()
 	defer f.end(nil)
 	defer f.retract(ctx)
+	defer f.noteIdle()
 	return f.loop(ctx, stop, batches)
 }
 
@@ -193,6 +195,9 @@ func (f *follower) poll() error {
 	status, err := f.member.Status(f.ctx)
 	if err == nil {
 		err = f.confirm(f.ctx, f.trail.Load())
+	}
+	if err == nil && status.Revision == f.complete.revision {
+		f.idle = status
 	}
 	if err == nil && !f.due {
 		f.target, f.due, f.active = status, true, time.Now()

@@ -103,7 +103,13 @@ func (a *Agent) prune(ctx context.Context, cluster uint64) error {
 		if len(t.Increments)-len(increments) > manyIncrements {
 			a.nextPrune = time.Now().Add(slowPruneEvery)
 		}
-		if t.ID.Cluster != cluster || len(copies)+len(increments) == 0 {
+		if t.ID.Cluster != cluster {
+			continue
+		}
+		if err := a.Archive.DeleteIdleNotes(ctx, t); err != nil {
+			failures = append(failures, fmt.Errorf("delete an expired note: %w", err))
+		}
+		if len(copies)+len(increments) == 0 {
 			continue
 		}
 		if failed, err := a.Archive.Delete(ctx, t.ID, copies, increments); err != nil {

@@ -2,7 +2,7 @@
 //
 //	data/TIMELINE/ID.db[.age]                     a full copy: an ordinary snapshot file
 //	data/TIMELINE/ID.inc[.age]                    an increment
-//	manifests/TIMELINE/KIND_ID_FIRST_LAST.json    KIND is full, increment, verification or backdated (see recent.go)
+//	manifests/TIMELINE/KIND_ID_FIRST_LAST.json    KIND is full, increment, verification, backdated (see recent.go) or idle
 //
 // Names are unique and objects never change, so concurrent writers need no lock. A manifest is written after its object and deleted
 // before it. A crash can therefore leave an object without a manifest, which nothing uses, but never the reverse.

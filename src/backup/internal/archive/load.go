@@ -49,6 +49,9 @@ func (a *Archive) Load(ctx context.Context) (catalog.Catalog, error) {
 		case kindIncrement:
 			t.Increments = append(t.Increments, name.entry)
 			count++
+		case kindIdle:
+			t.Idle = append(t.Idle, name.entry)
+			count++
 		case kindFull, kindVerification:
 			names = append(names, name)
 			count += documentWeight

@@ -22,6 +22,8 @@ type Timeline struct {
 	ID         TimelineID
 	Copies     []*Copy // by revision, then in the order of writing
 	Increments []Entry // by first revision
+	// Idle notes say that the cluster was still at a revision at their time. They date the start of an outage of the backup.
+	Idle []Entry
 
 	longest int64 // the most revisions in one increment; 0 before Sort
 }
