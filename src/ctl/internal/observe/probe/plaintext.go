@@ -28,12 +28,35 @@ func SafeForLogin(cfg client.Config, urls []string) []string {
 	return slices.DeleteFunc(slices.Clone(urls), plaintext)
 }
 
-// preferTLS returns the URLs at which to query a member. One that has no TLS yet is still queried: a move to TLS relies on the verdict.
+// preferTLS returns the URLs at which to query a member. If the login may go to none of them, it returns the same addresses with TLS:
+// during a move to TLS, a member serves that before it advertises it.
 func (p *Prober) preferTLS(urls []string) []string {
 	cfg := p.cfg
 	cfg.Username = p.auth.name
 	if safe := SafeForLogin(cfg, urls); len(safe) > 0 {
 		return safe
 	}
-	return urls
+	secure := make([]string, len(urls))
+	for i, u := range urls {
+		secure[i] = withTLS(u)
+	}
+	return secure
+}
+
+// withTLS returns the counterpart of a plaintext URL.
+func withTLS(plaintext string) string {
+	scheme, rest, found := strings.Cut(plaintext, "://")
+	if !found {
+		return "https://" + plaintext
+	}
+	return scheme + "s://" + rest
+}
+
+// plaintextAdvice returns the next step if a member has not responded over TLS at a URL that it advertises without, or "".
+func plaintextAdvice(m *client.Member, endpoint string) string {
+	i := slices.IndexFunc(m.ClientURLs, func(u string) bool { return withTLS(u) == endpoint })
+	if i < 0 || slices.Contains(m.ClientURLs, endpoint) {
+		return ""
+	}
+	return "; it was queried over TLS, which it does not advertise: to query it without, add " + oneLine(m.ClientURLs[i]) + " to --endpoints"
 }
