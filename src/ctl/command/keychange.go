@@ -178,6 +178,11 @@ func (c *keyChange) preview(plan *keys.Plan, all bool) error {
 	if plan.Kubernetes {
 		cli.PrintWarning(c.Stderr, "%s", keys.KubernetesWarning)
 	}
+	if plan.Unleased == 1 {
+		cli.PrintWarning(c.Stderr, "1 key will lose its lease, and no longer expire")
+	} else if plan.Unleased > 1 {
+		cli.PrintWarning(c.Stderr, "%s keys will lose their leases, and no longer expire", human.Number(plan.Unleased))
+	}
 	for _, warning := range c.warnings {
 		cli.PrintWarning(c.Stderr, "%s", warning)
 	}

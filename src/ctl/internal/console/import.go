@@ -53,8 +53,8 @@ func (r *request) prepareImport() (*change, error) {
 	c.Command = r.writeCommands(slices.Collect(slices.Chunk(preview.writes, keys.BatchKeys))...)
 	c.apply = func(_ context.Context, r *request) error { return r.applyImport(plan) }
 	c.describeImport(plan)
-	if preview.unleased > 0 {
-		c.Notes = append(c.Notes, fmt.Sprintf("The file has no lease for %s with one, which will no longer expire.", count(preview.unleased, "key")))
+	if plan.Unleased > 0 {
+		c.Notes = append(c.Notes, fmt.Sprintf("The file has no lease for %s with one, which will no longer expire.", count(plan.Unleased, "key")))
 	}
 	return c, nil
 }
@@ -63,16 +63,12 @@ func (r *request) prepareImport() (*change, error) {
 type importPreview struct {
 	change
 	shown      int
-	unleased   int64        // keys that lose their lease
 	writes     []keys.Write // until they are too long to be shown as a command
 	writeBytes int
 }
 
 func (p *importPreview) add(w keys.Write, now *mvccpb.KeyValue) {
 	p.warnOfWrite(w, now.GetValue(), true)
-	if now.GetLease() != 0 && w.Lease == 0 {
-		p.unleased++
-	}
 	if p.shown < previewKeys {
 		p.shown++
 		p.Diff = append(p.Diff, valueview.Line{Kind: "key", Text: label(w.Key)})

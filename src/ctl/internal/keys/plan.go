@@ -106,6 +106,8 @@ type Plan struct {
 	Unseen Revisions
 	// Kubernetes is set if a write affects its keys.
 	Kubernetes bool
+	// Unleased is the number of keys that have a lease, and are written without one.
+	Unleased int64
 
 	scope     Range // the keys that were asked for
 	keys      Range // a part of scope that has all keys of the plan
@@ -217,6 +219,9 @@ func (p *Plan) consider(ctx context.Context, s *Store, w Write, now *mvccpb.KeyV
 		return p.skip(&p.Counts, w.Key, reason)
 	}
 	p.count(w)
+	if !w.Delete && w.Lease == 0 && now.GetLease() != 0 {
+		p.Unleased++
+	}
 	p.Kubernetes = p.Kubernetes || BelongsToKubernetes(w.Key)
 	if w.sizeBytes() > p.largest.sizeBytes() {
 		p.largest = w
