@@ -35,6 +35,7 @@ type baseLayer struct {
 	Repairs       *repair.Recorder
 
 	logger  *zap.Logger
+	sampled *zap.Logger // shared, because a sampler takes 450 kB
 	tasks   *meter.Tasks
 	stopper *base.Stopper
 	fatal   func(error)
@@ -86,6 +87,7 @@ func newBaseLayer(o Options, up *hooks) baseLayer {
 		Budget:        clients,
 		Repairs:       repairs,
 		logger:        logger,
+		sampled:       twentyEachMinute(logger),
 		tasks:         o.Tasks,
 		stopper:       stopper,
 		fatal:         fatal,

@@ -75,7 +75,7 @@ func newTransport(b baseLayer, d dataLayer, handover *leadership.Monitor, routes
 	c.PeerURLs = config.Strings(b.Config.Cluster.InitialAdvertisePeerURLs)
 	c.Version, c.MinVersion, c.Software = version.API, legacy.Etcd34, "quoin/"+version.Product
 	c.ReadTimeout, c.WriteTimeout = b.Config.Raft.ReadTimeout, b.Config.Raft.WriteTimeout
-	c.Logger, c.Observer = twentyEachMinute(b.logger), b.Meter.Peers
+	c.Logger, c.Observer = b.sampled, b.Meter.Peers
 	b.Meter.Peers.Removed = routes.IsRemoved
 	c.Raft, c.SnapshotDir, c.Gate = routes, snapshotDir{d.dir, b.reserve}, d.Fence
 	c.OnProbe = handover.Probed

@@ -117,13 +117,12 @@ func newStore(o Options, b baseLayer, tokens auth.TokenProvider, up *hooks) *sto
 }
 
 func newFootprintGuard(memory *memlimit.Gauge, b baseLayer, s *store.Store) *footprint.Guard {
-	sampled := twentyEachMinute(b.logger)
 	return &footprint.Guard{
 		Memory:  memory,
 		TryView: func(f func(*apply.State)) { s.TryView(func(state *apply.State, _ *backend.Backend) { f(state) }) },
 		Refused: func(err error) {
 			b.Meter.Refused.Inc("memory")
-			sampled.Warn("refused a write that does not fit into the memory", zap.Error(err))
+			b.sampled.Warn("refused a write that does not fit into the memory", zap.Error(err))
 		},
 	}
 }

@@ -71,11 +71,10 @@ func newRequestLayer(ctx context.Context, b baseLayer, d dataLayer, c consensusL
 		Health: b.Health, Reads: c.reads, Proposer: proposer, Peers: b.forwarder,
 		AtLeader: c.Leadership.AtLeader, LeaderChanged: b.LeaderTracker.Subscribe(), Root: guard.Root,
 	}
-	sampled := twentyEachMinute(b.logger)
 	applyLoop := applier.New(applier.Deps{
 		ID: d.ID, Config: b.Config, Logger: b.logger, Meter: b.Meter.Meter, Stopper: b.stopper, OnFatal: b.fatal, Node: c.Node,
 		Store: d.Store, Snaps: d.dir.Snaps, WAL: d.dir.WAL, Quota: quota, Proposer: proposer, Snapshots: snapshots, Links: c.Links,
-		V2: legacy.V2Warner{Logger: sampled}, SampledLogger: sampled, PeersAllow: releases.Allow,
+		V2: legacy.V2Warner{Logger: b.sampled}, SampledLogger: b.sampled, PeersAllow: releases.Allow,
 		Alarmed: func(raised bool) { up.standing.Alarmed(raised) },
 		Installed: func() {
 			up.standing.Send(standing.Installed)
@@ -126,7 +125,7 @@ func newMixedPeers(ctx context.Context, b baseLayer, d dataLayer, c consensusLay
 		atStart = mixed.Survey(ctx, b.Config.PeerDialTimeout(), c.Topology, b.peers)
 	}
 	return &mixed.Peers{
-		Logger: twentyEachMinute(b.logger), Reads: c.reads, Dialect: dialect,
+		Logger: b.sampled, Reads: c.reads, Dialect: dialect,
 		View: d.Store.View, Users: d.Store.Auth, IDs: c.Topology.Others,
 		RunsQuoin: func(id uint64) bool {
 			software, _ := c.transport.Software(id)
@@ -165,7 +164,7 @@ func (n snapshotNode) ReportSnapshot(id uint64, ok bool) {
 
 func newCatchupSender(b baseLayer, d dataLayer, c consensusLayer, kept snapshotter.Retention, up *hooks) *snapshotter.CatchupSender {
 	return &snapshotter.CatchupSender{
-		Logger: twentyEachMinute(b.logger), Stopper: b.stopper, Node: c.Node, Log: d.dir.Log, WAL: d.dir.WAL,
+		Logger: b.sampled, Stopper: b.stopper, Node: c.Node, Log: d.dir.Log, WAL: d.dir.WAL,
 		Heartbeat: b.Config.Raft.HeartbeatInterval, InflightBytes: b.shares.PeerBytes, Send: c.transport.Send,
 		SendSnapshot: func(message *raftpb.Message) { up.arbiter.SendUndisputed(message) },
 		MaxBytes:     kept.MaxCatchupBytes,
