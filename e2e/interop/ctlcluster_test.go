@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/protobuf/proto"
 
+	"quoin.dev/pkg/testkit"
 	"quoin.dev/quoin/e2e/interop/lab"
 )
 
@@ -244,6 +245,9 @@ func TestSnapshotSave(t *testing.T) {
 	for i := range 500 {
 		must[*clientv3.PutResponse](t)(c.Put(lab.Context(t), fmt.Sprintf("key/%d", i), strings.Repeat("value", 100)))
 	}
+	testkit.WaitFor(t, "etcd to store its version, which it does in the background", func() bool {
+		return must[*clientv3.StatusResponse](t)(c.Status(lab.Context(t), m.Endpoint)).StorageVersion == "3.7.0"
+	})
 	dir := t.TempDir()
 	var hashes [2]struct{ Hash uint32 }
 	for i, program := range []string{"etcdctl", "quoinctl"} {
