@@ -12,12 +12,9 @@ func (a *Archive) NoteIdle(ctx context.Context, t catalog.TimelineID, revision i
 	return a.write(ctx, manifestName{t, kindIdle, catalog.NewEntry(until, revision, revision)}, document{})
 }
 
-// DeleteIdleNotes deletes the notes of t about the revisions before its first full copy, which cannot be restored.
+// DeleteIdleNotes deletes the notes of t that have expired.
 func (a *Archive) DeleteIdleNotes(ctx context.Context, t *catalog.Timeline) error {
-	for _, e := range t.Idle {
-		if len(t.Copies) == 0 || e.Last >= t.Copies[0].Last {
-			continue
-		}
+	for _, e := range t.ExpiredIdle() {
 		if err := a.deleteInOrder(ctx, manifestName{t.ID, kindIdle, e}.String()); err != nil {
 			return err
 		}

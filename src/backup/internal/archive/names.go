@@ -19,7 +19,7 @@ const (
 	kindVerification = "verification"
 	// kindBackdated is a note about an increment. It must sort before kindIncrement, as kindFull does.
 	kindBackdated = "backdated"
-	// kindIdle is a note whose name says everything. It sorts before kindIncrement too.
+	// kindIdle is a note whose name says everything.
 	kindIdle = "idle"
 )
 

@@ -3,7 +3,7 @@ package archive
 /*
 Without retention, a timeline gains millions of manifests a year. A writer needs only its end: the last few full copies by revision, and
 what follows the first of them. A directory yields all names cheaply. A bucket yields a thousand per request, sorted by kind and then by
-date. So the listing takes the names of all copies, and skips the increments and verifications from long before the last ones.
+date. So the listing takes the names of all copies, and skips the increments, verifications and idle notes from long before the last ones.
 
 The head must not be among those, although a wrong clock can give it any date. Therefore:
 
@@ -87,7 +87,7 @@ func (l *recentListing) add(text string) (skipTo string) {
 		t.add(name)
 	}
 	kind, _, _ := strings.Cut(text[len(dir):], "_")
-	if t.floor == 0 || (kind != kindIncrement && kind != kindVerification) {
+	if t.floor == 0 || (kind != kindIdle && kind != kindIncrement && kind != kindVerification) {
 		return ""
 	}
 	t.seen[kind]++

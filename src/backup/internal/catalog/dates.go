@@ -66,14 +66,6 @@ func (t *Timeline) revisionAt(s Selection) (int64, error) {
 	return certain, nil
 }
 
-// WasIdle reports whether the cluster is known not to have passed a revision by a time. A note does not count if it is dated after
-// deadline, by which the cluster had moved on or the note was listed: its clock was wrong.
-func (t *Timeline) WasIdle(revision int64, at, deadline time.Time) bool {
-	return slices.ContainsFunc(t.Idle, func(e Entry) bool {
-		return e.Last == revision && !e.Time().Before(at) && !e.Time().After(deadline)
-	})
-}
-
 // A Clock measures the age of backups. A clock that jumps ahead looks like a pause between two full copies, so the longest pause
 // since a backup does not count toward its age.
 type Clock struct {

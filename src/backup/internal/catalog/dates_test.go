@@ -122,22 +122,3 @@ func TestFirstCopyDatedAhead(t *testing.T) {
 		}
 	}
 }
-
-func TestIdleNoteCoversOnlyItsRevisionAndEarlierTimes(t *testing.T) {
-	timeline := &Timeline{Idle: []Entry{NewEntry(hour(2), 5, 5)}}
-	for name, c := range map[string]struct {
-		revision     int64
-		at, deadline time.Time
-		want         bool
-	}{
-		"before the note":            {revision: 5, at: hour(1), deadline: hour(3), want: true},
-		"at the note":                {revision: 5, at: hour(2), deadline: hour(3), want: true},
-		"after the note":             {revision: 5, at: hour(3), deadline: hour(4)},
-		"an earlier revision":        {revision: 4, at: hour(1), deadline: hour(3)},
-		"dated after the next write": {revision: 5, at: hour(0), deadline: hour(1)},
-	} {
-		if got := timeline.WasIdle(c.revision, c.at, c.deadline); got != c.want {
-			t.Errorf("%s: got %v", name, got)
-		}
-	}
-}

@@ -220,8 +220,11 @@ func (t *Timeline) explainGap(reached, wanted int64) error {
 
 // Holding returns the increments that hold a revision.
 func (t *Timeline) Holding(revision int64) (increments []Entry) {
-	for _, e := range t.Increments {
-		if e.First <= revision && revision <= e.Last {
+	for _, e := range t.incrementsFrom(revision) {
+		if e.First > revision {
+			break
+		}
+		if revision <= e.Last {
 			increments = append(increments, e)
 		}
 	}

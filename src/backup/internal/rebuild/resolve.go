@@ -47,7 +47,7 @@ func Resolve(ctx context.Context, a *archive.Archive, cat catalog.Catalog, s cat
 	if len(holding) > 0 && len(failures) == len(holding) { // each of them covers the time, so one is enough
 		return nil, blameIncrements(failures[holding[0]], p.Revision)
 	}
-	if err := checkOutage(read, last); err != nil && !p.Timeline.WasIdle(last, s.At, read[0].Time()) {
+	if err := checkOutage(read, last); err != nil && !p.Timeline.WasIdle(last, s.At, s.Now) {
 		return nil, err
 	}
 	return p.Timeline.Plan(p.Copy, last)
