@@ -53,8 +53,11 @@ func TestLoginDoesNotReachAMemberWithoutTLS(t *testing.T) {
 			var first [1]byte
 			if _, err := io.ReadFull(conn, first[:]); err == nil && first[0] != tlsHandshake {
 				t.Error("the member got a connection without TLS")
+				_ = conn.Close() // the test has failed already
 			}
-			_ = conn.Close() // only its first byte matters
+			_, _ = io.WriteString(conn, "HTTP/1.1 400 Bad Request\r\n\r\n") // the client may have left
+			_, _ = io.Copy(io.Discard, conn)
+			_ = conn.Close()
 		}
 	}()
 	c, cfg := startMovingCluster(t)
@@ -68,5 +71,20 @@ func TestLoginDoesNotReachAMemberWithoutTLS(t *testing.T) {
 	}
 	if got := f.Members[1].Trouble; !strings.Contains(got, "add "+plain+" to --endpoints") {
 		t.Errorf("got %q, want the way to query the member without TLS", got)
+	}
+}
+
+func TestUntrustedCertificateIsNoReasonForPlaintext(t *testing.T) {
+	c, cfg := startMovingCluster(t)
+	foreign, _ := startMovingCluster(t)
+	c.listed[1].ClientURLs = foreign.listed[1].ClientURLs
+	p := New(cfg, time.Minute)
+	defer p.Close()
+	f, err := p.Facts()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := f.Members[1].Trouble; !strings.Contains(got, "certificate") || strings.Contains(got, "--endpoints") {
+		t.Errorf("got %q, want only the certificate error", got)
 	}
 }

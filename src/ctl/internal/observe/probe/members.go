@@ -27,7 +27,7 @@ func describe(listed []*client.Member, answers []probeResult) (members []diagnos
 				found.Setup, found.Disk, found.Outvoted = ans.details.setup, ans.details.disk, ans.details.outvoted
 				found.Tasks, found.Memory = ans.details.tasks, ans.details.memory
 			case ans.status == nil:
-				found.Trouble = withoutSchemeGuess(explainTransport(ans.err), m) + plaintextAdvice(m, ans.endpoint)
+				found.Trouble = withPlaintextAdvice(withoutSchemeGuess(explainTransport(ans.err), m), m, ans.endpoint)
 			case slices.ContainsFunc(listed, func(other *client.Member) bool { return ans.isFrom(other) && ans.isAt(other) }):
 				found.Trouble = fmt.Sprintf("it shares the client URL %s with %s", ans.endpoint, oneLine(ans.name()))
 			default:

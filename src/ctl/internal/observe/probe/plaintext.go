@@ -52,11 +52,13 @@ func withTLS(plaintext string) string {
 	return scheme + "s://" + rest
 }
 
-// plaintextAdvice returns the next step if a member has not responded over TLS at a URL that it advertises without, or "".
-func plaintextAdvice(m *client.Member, endpoint string) string {
+// withPlaintextAdvice adds the next step if a member was queried at the TLS counterpart of its URL, and serves no TLS there. Other
+// failures, such as an untrusted certificate, are no reason to send the login in plaintext.
+func withPlaintextAdvice(trouble string, m *client.Member, endpoint string) string {
+	const guess = " (try http://)"
 	i := slices.IndexFunc(m.ClientURLs, func(u string) bool { return withTLS(u) == endpoint })
-	if i < 0 || slices.Contains(m.ClientURLs, endpoint) {
-		return ""
+	if i < 0 || !strings.Contains(trouble, guess) {
+		return trouble
 	}
-	return "; it was queried over TLS, which it does not advertise: to query it without, add " + oneLine(m.ClientURLs[i]) + " to --endpoints"
+	return strings.Replace(trouble, guess, " (to query it without TLS, add "+oneLine(m.ClientURLs[i])+" to --endpoints)", 1)
 }

@@ -38,6 +38,9 @@ func New(cfg client.Config, timeout time.Duration) *Cluster {
 	return &Cluster{cfg: cfg, timeout: timeout, prober: probe.New(cfg, timeout), clients: map[string]*client.Client{}}
 }
 
+// MayQuery reports whether the login may be sent to one of a member's client URLs.
+func (c *Cluster) MayQuery(urls []string) bool { return len(probe.SafeForLogin(c.cfg, urls)) > 0 }
+
 // Close closes the connections.
 func (c *Cluster) Close() {
 	c.prober.Close()

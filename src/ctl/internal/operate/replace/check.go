@@ -14,7 +14,7 @@ import (
 // check rejects a plan that would cost the quorum, weaken TLS, or fail after its first step.
 func (r *replacer) check() (err error) {
 	if r.old != nil && !r.healthy(*r.old) {
-		if err := r.checkRemoval(r.old.ID()); err != nil {
+		if err := cmp.Or(r.checkOldIsDown(), r.checkRemoval(r.old.ID())); err != nil {
 			return err
 		}
 	}
@@ -27,7 +27,25 @@ func (r *replacer) check() (err error) {
 	if r.ClientURLs, err = r.chooseClientURLs(); err != nil {
 		return err
 	}
-	return cmp.Or(r.checkDonors(), r.checkTLS(), r.checkAutomatic(), r.checkAddition(), r.checkFile())
+	return cmp.Or(r.checkDonors(), r.checkTLS(), r.checkQuery(), r.checkAutomatic(), r.checkAddition(), r.checkFile())
+}
+
+// checkOldIsDown rejects the removal of a member that may only seem to be down, because it was not queried at its plaintext URLs.
+func (r *replacer) checkOldIsDown() error {
+	urls := r.old.Listed.ClientURLs
+	if r.old.Up() || len(urls) == 0 || r.cluster.MayQuery(urls) {
+		return nil
+	}
+	return fmt.Errorf("%s may be up at %s, but the login is not sent without TLS; to allow that, add it to --endpoints", r.old.Name(), urls[0])
+}
+
+// checkQuery verifies that the run will be able to see the new member start.
+func (r *replacer) checkQuery() error {
+	if r.cluster.MayQuery(r.ClientURLs) {
+		return nil
+	}
+	return fmt.Errorf("the new member would serve only %s, and the login is not sent without TLS; "+
+		"give it an https:// URL with --client-urls, or add that one to --endpoints", list(r.ClientURLs))
 }
 
 // checkDonors verifies that the new member gets all settings that can be known, and addresses at which it finds the others.

@@ -64,6 +64,17 @@ func TestNoRemovalIfTheAdditionWouldBeRefused(t *testing.T) {
 	c.expect(c.run(t.Context(), term.Runner{}, Options{Member: "node2", NoWait: true}), "`quoinctl member remove 4`", "")
 }
 
+func TestNoChangeIfTheLoginMayNotReachAMember(t *testing.T) {
+	c := newFake(t, 3, 2)
+	c.tlsOnly = true
+	c.expect(c.run(t.Context(), term.Runner{}, Options{Member: "node2", NoWait: true}), "node2 may be up at http://", "")
+
+	c = newFake(t, 3)
+	c.tlsOnly = true
+	moved := Options{Member: "node2", PeerURLs: elsewhere, NoWait: true}
+	c.expect(c.run(t.Context(), term.Runner{}, moved), "give it an https:// URL with --client-urls", "")
+}
+
 func TestUnprotected(t *testing.T) {
 	for present, want := range map[string]string{
 		"https://a:1": "http://c:1", "https://a:1,http://localhost:2": "http://c:1", "https://a:1,http://b:1": "", "http://a:1": "", "": "",

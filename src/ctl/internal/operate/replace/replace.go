@@ -26,6 +26,7 @@ type Cluster interface {
 	Survey(context.Context) (uint64, admin.Members, error)
 	Alarms(context.Context) ([]*client.AlarmMember, error)
 	Settings(context.Context, admin.Member) (admin.Settings, error)
+	MayQuery(clientURLs []string) bool
 	Remove(ctx context.Context, id uint64) error
 	AddLearner(ctx context.Context, peerURLs []string) error
 	Promote(ctx context.Context, id uint64) error

@@ -30,6 +30,7 @@ type fake struct {
 	absent   bool // the operator starts no member
 	crashes  bool // a new member joins and exits
 	refusals int  // of additions, as in the first seconds after a reconnection
+	tlsOnly  bool // the login may not be sent in plaintext
 	journal  string
 	out      strings.Builder
 }
@@ -78,6 +79,10 @@ func (c *fake) Settings(_ context.Context, m admin.Member) (admin.Settings, erro
 		return admin.Settings{}, nil
 	}
 	return c.flags(m), nil
+}
+
+func (c *fake) MayQuery(urls []string) bool {
+	return !c.tlsOnly || slices.ContainsFunc(urls, func(u string) bool { return strings.HasPrefix(u, "https:") })
 }
 
 func (c *fake) changed(format string, args ...any) error {
