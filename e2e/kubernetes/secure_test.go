@@ -100,10 +100,13 @@ var _ = Describe("TLS and authentication", Label("secure"), func() {
 		r.awaitMembers(ctx, 3)
 		before := must(r.ns.Pods(ctx))
 		// The load authenticates by its certificate, and keeps its connections.
-		must(r.client().UserAdd(ctx, "app", "unused"))
-		must(r.client().UserGrantRole(ctx, "app", "root"))
+		root := r.client()
+		must(root.UserAdd(ctx, "app", "unused"))
+		must(root.UserGrantRole(ctx, "app", "root"))
+		Expect(root.Close()).To(Succeed())
 		r.tls.RootCAs.AddCert(next.Cert)
-		l := (&release{name: r.name, ns: r.ns, tls: r.tls}).startLoad(ctx)
+		app := (&release{name: r.name, ns: r.ns, tls: r.tls}).client()
+		l := startLoad(ctx, app)
 
 		both := certtest.Bundle(GinkgoT(), next.Path("both.crt"), old, next)
 		configs := map[string]*tls.Config{"2379": next.ClientConfig(next.Issue("app")), "2380": next.ClientConfig(next.Issue("member", r.memberNames()))}
@@ -134,8 +137,11 @@ var _ = Describe("TLS and authentication", Label("secure"), func() {
 		r.tls = configs["2379"]
 		r.awaitMembers(ctx, 3)
 
-		Eventually(ctx, func() (string, error) { return r.quoinctl(ctx, "status") }).Should(HavePrefix("healthy: 3 of 3"))
 		expectAvailable(ctx, l)
+		_, err := r.quoinctl(ctx, "status")
+		Expect(err).To(MatchError(ContainSubstring("would now refuse (CN=app")))
+		Expect(app.Close()).To(Succeed())
+		Eventually(ctx, func() (string, error) { return r.quoinctl(ctx, "status") }).Should(HavePrefix("healthy: 3 of 3"))
 		r.awaitBackup(ctx)
 		after := must(r.ns.Pods(ctx))
 		Expect(after).To(HaveLen(len(before)))
