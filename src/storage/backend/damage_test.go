@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 	"time"
 
@@ -135,5 +136,19 @@ func TestViewsAfterTheLastTransactionIsLost(t *testing.T) {
 	g.Expect(v.Scan(Key, nil, nil, ignore)).To(MatchError(ErrCorrupt))
 	g.Expect(v.Scan(Lease, nil, nil, ignore)).To(MatchError(ErrCorrupt))
 	g.Expect(v.KeyParts(1).NewReader().Scan(0, ignore)).To(MatchError(ErrCorrupt))
+	g.Expect(b.Close()).To(MatchError(ErrCorrupt))
+}
+
+// Any access to the map of an empty file raises SIGBUS.
+func TestFlushReportsAnEmptiedFileAsDamage(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows cannot truncate a mapped file")
+	}
+	g := NewWithT(t)
+	b := open(t, Options{NoSync: true, BatchInterval: time.Hour, OnFatal: func(error) {}})
+	check(t, os.Truncate(b.o.Path, 0))
+	b.Put(Key, AppendRevisionKey(nil, Revision{Main: 2}, false), nil)
+	b.Commit(Applied{Index: 1, Term: 1})
+	g.Expect(b.Flush()).To(MatchError(ErrCorrupt))
 	g.Expect(b.Close()).To(MatchError(ErrCorrupt))
 }

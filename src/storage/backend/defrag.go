@@ -209,7 +209,7 @@ func (b *Backend) moveTo(t *defragCopy, tx *readTx, file *os.File) {
 	b.mu.Lock()
 	old, oldDB := b.cur, b.db
 	b.db, b.cur, b.mirrored = t.db, tx, nil
-	b.mapped = max(t.mapped, mapSize(size+int64(t.db.Info().PageSize)))
+	b.mapped = max(t.mapped, mapSize(size+t.db.pageBytes()))
 	b.setSize(size, inUse)
 	if old == nil {
 		close(b.reopen)

@@ -167,7 +167,7 @@ func (b *Backend) growthBytes(j job) int64 {
 			rewritten = b.sizeInUse.Load()
 		}
 	}
-	pathBytes := 3 * int64(b.db.Info().PageSize)
+	pathBytes := 3 * b.db.pageBytes()
 	return 3*b.flushingBytes + rewritten + ops*pathBytes + 16<<20
 }
 
@@ -188,7 +188,7 @@ func (b *Backend) publish(j job, tx *readTx, grow bool) {
 		b.flushedDeferredSeq = j.deferredOps[n-1].seq
 	}
 	b.spillSnapshots(b.size.Load())
-	b.mapped = max(b.mapped, mapSize(b.size.Load()+int64(b.db.Info().PageSize)))
+	b.mapped = max(b.mapped, mapSize(b.size.Load()+b.db.pageBytes()))
 	if grow {
 		close(b.reopen)
 	}
@@ -237,5 +237,5 @@ func (b *Backend) setSize(size, inUse int64) {
 func (db *database) sizeOf(tx *readTx) (size, inUse int64) {
 	size = tx.tx.Size()
 	stats := db.Stats()
-	return size, size - int64(stats.FreePageN+stats.PendingPageN)*int64(db.Info().PageSize)
+	return size, size - int64(stats.FreePageN+stats.PendingPageN)*db.pageBytes()
 }

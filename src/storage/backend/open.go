@@ -63,6 +63,9 @@ type database struct {
 	file  *os.File // bbolt's handle; it stays open as long as any transaction is open
 }
 
+// pageBytes avoids bbolt's Info, which touches the map and so crashes the process if the file was emptied.
+func (db *database) pageBytes() int64 { return int64(db.pages.File().PageBytes()) }
+
 // openFile opens the database and returns a lower bound of the mmap size.
 //
 // It locks and verifies the file before bbolt reads it. On a corrupt file bbolt may panic on one of its own goroutines, where
