@@ -38,7 +38,8 @@ func TestPatroniKeepsItsLeader(t *testing.T) {
 	}
 	t.Parallel()
 	lab.Binary(t, string(lab.Quoin))
-	c := startOld(t, lab.Etcd34, 3)
+	// With this check, etcd members that start together wait 7 s for each peer's hash, which is longer than Patroni waits.
+	c := startOld(t, lab.Etcd34, 3, "--experimental-initial-corrupt-check=false")
 	enableAuth(t, c.Members[0])
 	c.Speak(lab.Identity{User: "root", Password: "secret"})
 	root, ctx := lab.Client(t, c.Members[0]), lab.Context(t)
