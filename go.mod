@@ -38,14 +38,14 @@ require (
 	golang.org/x/tools v0.54.0
 	google.golang.org/genproto/googleapis/api v0.0.0-20261208174415-ec42e8b014cb
 	google.golang.org/protobuf v1.36.12
-	quoin.dev/api v0.6.0
-	quoin.dev/backup v0.6.0
-	quoin.dev/client v0.6.0
-	quoin.dev/pkg v0.6.0
-	quoin.dev/proxy v0.6.0
-	quoin.dev/server v0.6.0
-	quoin.dev/storage v0.6.0
-	quoin.dev/utl v0.6.0
+	quoin.dev/api v0.7.0
+	quoin.dev/backup v0.7.0
+	quoin.dev/client v0.7.0
+	quoin.dev/pkg v0.7.0
+	quoin.dev/proxy v0.7.0
+	quoin.dev/server v0.7.0
+	quoin.dev/storage v0.7.0
+	quoin.dev/utl v0.7.0
 )
 
 require (
@@ -224,5 +224,5 @@ require (
 	google.golang.org/grpc/cmd/protoc-gen-go-grpc v1.6.2 // indirect
 	mvdan.cc/sh/moreinterp v0.0.0-20260817215856-d6550df7ed8d
 	mvdan.cc/sh/v3 v3.14.1
-	quoin.dev/ctl v0.6.0
+	quoin.dev/ctl v0.7.0
 )

@@ -100,12 +100,12 @@ require (
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20261208174415-ec42e8b014cb // indirect
 	gopkg.in/natefinch/lumberjack.v2 v2.2.1 // indirect
 	k8s.io/utils v0.0.0-20260108192941-914a6e750570 // indirect
-	quoin.dev/api v0.6.0
-	quoin.dev/client v0.6.0
-	quoin.dev/pkg v0.6.0
-	quoin.dev/quoin v0.6.0
-	quoin.dev/server v0.6.0
-	quoin.dev/storage v0.6.0 // indirect
+	quoin.dev/api v0.7.0
+	quoin.dev/client v0.7.0
+	quoin.dev/pkg v0.7.0
+	quoin.dev/quoin v0.7.0
+	quoin.dev/server v0.7.0
+	quoin.dev/storage v0.7.0 // indirect
 	sigs.k8s.io/yaml v1.6.0 // indirect
 )
 

@@ -23,7 +23,7 @@ spec:
           tolerations: [{key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}]
           containers:
           - name: backup
-            image: quoin:0.6.0
+            image: quoin:0.7.0
             command:
             - quoin-backup
             - once

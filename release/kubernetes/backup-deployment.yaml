@@ -10,7 +10,7 @@ metadata:
     app.kubernetes.io/component: backup
     app.kubernetes.io/instance: quoin
     app.kubernetes.io/name: quoin
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   replicas: 1
   strategy: {type: Recreate}
@@ -39,7 +39,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: backup
-          image: "quoin:0.6.0"
+          image: "quoin:0.7.0"
           imagePullPolicy: "IfNotPresent"
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:

@@ -15,7 +15,7 @@ spec:
       # Not an init container: the member must start even if this one cannot.
       containers:
       - name: backup
-        image: quoin:0.6.0
+        image: quoin:0.7.0
         command:
         - quoin-backup
         - run

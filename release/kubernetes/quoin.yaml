@@ -10,7 +10,7 @@ metadata:
     app.kubernetes.io/component: etcd
     app.kubernetes.io/instance: quoin
     app.kubernetes.io/name: quoin
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   maxUnavailable: 1
   selector:
@@ -27,7 +27,7 @@ metadata:
     app.kubernetes.io/component: etcd
     app.kubernetes.io/instance: quoin
     app.kubernetes.io/name: quoin
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 automountServiceAccountToken: false
 ---
 apiVersion: v1
@@ -38,7 +38,7 @@ metadata:
     app.kubernetes.io/component: etcd
     app.kubernetes.io/instance: quoin
     app.kubernetes.io/name: quoin
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 data:
   size: "3"
 ---
@@ -50,7 +50,7 @@ metadata:
     app.kubernetes.io/component: etcd
     app.kubernetes.io/instance: quoin
     app.kubernetes.io/name: quoin
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   type: "ClusterIP"
   selector:
@@ -68,7 +68,7 @@ metadata:
     app.kubernetes.io/component: etcd
     app.kubernetes.io/instance: quoin
     app.kubernetes.io/name: quoin
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -88,7 +88,7 @@ metadata:
     app.kubernetes.io/component: etcd
     app.kubernetes.io/instance: quoin
     app.kubernetes.io/name: quoin
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   replicas: 3
   serviceName: "quoin-headless"
@@ -141,7 +141,7 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
       containers:
         - name: quoin
-          image: "quoin:0.6.0"
+          image: "quoin:0.7.0"
           imagePullPolicy: "IfNotPresent"
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:

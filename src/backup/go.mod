@@ -17,10 +17,10 @@ require (
 	golang.org/x/sync v0.25.0
 	golang.org/x/sys v0.51.0
 	google.golang.org/grpc v1.86.0
-	quoin.dev/api v0.6.0
-	quoin.dev/client v0.6.0
-	quoin.dev/pkg v0.6.0
-	quoin.dev/storage v0.6.0
+	quoin.dev/api v0.7.0
+	quoin.dev/client v0.7.0
+	quoin.dev/pkg v0.7.0
+	quoin.dev/storage v0.7.0
 )
 
 require (

@@ -14,9 +14,9 @@ require (
 	golang.org/x/text v0.45.0
 	google.golang.org/grpc v1.86.0
 	google.golang.org/protobuf v1.36.12
-	quoin.dev/api v0.6.0
-	quoin.dev/client v0.6.0
-	quoin.dev/pkg v0.6.0
+	quoin.dev/api v0.7.0
+	quoin.dev/client v0.7.0
+	quoin.dev/pkg v0.7.0
 )
 
 require (

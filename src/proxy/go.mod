@@ -10,12 +10,12 @@ require (
 	go.uber.org/zap v1.28.0
 	google.golang.org/grpc v1.86.0
 	google.golang.org/protobuf v1.36.12
-	quoin.dev/api v0.6.0
-	quoin.dev/client v0.6.0
-	quoin.dev/ctl v0.6.0
-	quoin.dev/pkg v0.6.0
-	quoin.dev/server v0.6.0
-	quoin.dev/storage v0.6.0
+	quoin.dev/api v0.7.0
+	quoin.dev/client v0.7.0
+	quoin.dev/ctl v0.7.0
+	quoin.dev/pkg v0.7.0
+	quoin.dev/server v0.7.0
+	quoin.dev/storage v0.7.0
 )
 
 require (

@@ -13,8 +13,8 @@ require (
 	golang.org/x/crypto v0.61.0
 	golang.org/x/sys v0.51.0
 	google.golang.org/protobuf v1.36.12
-	quoin.dev/api v0.6.0
-	quoin.dev/pkg v0.6.0
+	quoin.dev/api v0.7.0
+	quoin.dev/pkg v0.7.0
 )
 
 require (

@@ -11,9 +11,9 @@ require (
 	go.etcd.io/raft/v3 v3.7.0
 	go.uber.org/zap v1.28.0
 	google.golang.org/protobuf v1.36.12
-	quoin.dev/api v0.6.0
-	quoin.dev/pkg v0.6.0
-	quoin.dev/storage v0.6.0
+	quoin.dev/api v0.7.0
+	quoin.dev/pkg v0.7.0
+	quoin.dev/storage v0.7.0
 )
 
 require (

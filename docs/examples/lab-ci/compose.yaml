@@ -1,6 +1,6 @@
 services:
   lab:
-    image: quoin:0.6.0-lab
+    image: quoin:0.7.0-lab
     command: >-
       quoin-lab exec --external --for=3m --out=/out
       --listen=0.0.0.0 --advertise=lab --port=2379,2479,2579

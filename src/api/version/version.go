@@ -17,7 +17,7 @@ const (
 
 // Product is the version of quoin itself. It says nothing about wire compatibility. Release builds set it with a linker flag.
 // The value here is the version under development, maintained by `go run ./tools/release modules update-versions`.
-var Product = "0.6.0"
+var Product = "0.7.0"
 
 // GitSHA is the commit of the build, set by the linker; empty in a plain `go build`.
 var GitSHA string
