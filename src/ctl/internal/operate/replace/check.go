@@ -13,8 +13,11 @@ import (
 
 // check rejects a plan that would cost the quorum, weaken TLS, or fail after its first step.
 func (r *replacer) check() (err error) {
+	if err := r.checkAllQueried(); err != nil {
+		return err
+	}
 	if r.old != nil && !r.healthy(*r.old) {
-		if err := cmp.Or(r.checkOldIsDown(), r.checkRemoval(r.old.ID())); err != nil {
+		if err := r.checkRemoval(r.old.ID()); err != nil {
 			return err
 		}
 	}
@@ -30,13 +33,14 @@ func (r *replacer) check() (err error) {
 	return cmp.Or(r.checkDonors(), r.checkTLS(), r.checkQuery(), r.checkAutomatic(), r.checkAddition(), r.checkFile())
 }
 
-// checkOldIsDown rejects the removal of a member that may only seem to be down, because it was not queried at its plaintext URLs.
-func (r *replacer) checkOldIsDown() error {
-	urls := r.old.Listed.ClientURLs
-	if r.old.Up() || len(urls) == 0 || r.cluster.MayQuery(urls) {
-		return nil
+// checkAllQueried rejects a plan while a member may only seem to be down, because it was not queried at its plaintext URLs.
+func (r *replacer) checkAllQueried() error {
+	for _, m := range r.members {
+		if urls := m.Listed.ClientURLs; !m.Up() && len(urls) > 0 && !r.cluster.MayQuery(urls) {
+			return fmt.Errorf("%s may be up at %s, but the login is not sent without TLS; to allow that, add it to --endpoints", m.Name(), urls[0])
+		}
 	}
-	return fmt.Errorf("%s may be up at %s, but the login is not sent without TLS; to allow that, add it to --endpoints", r.old.Name(), urls[0])
+	return nil
 }
 
 // checkQuery verifies that the run will be able to see the new member start.

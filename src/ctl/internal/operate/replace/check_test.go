@@ -69,6 +69,11 @@ func TestNoChangeIfTheLoginMayNotReachAMember(t *testing.T) {
 	c.tlsOnly = true
 	c.expect(c.run(t.Context(), term.Runner{}, Options{Member: "node2", NoWait: true}), "node2 may be up at http://", "")
 
+	c = newFake(t, 3, 3)
+	c.tlsOnly = true
+	bystander := Options{Member: "node2", PeerURLs: elsewhere, NoWait: true}
+	c.expect(c.run(t.Context(), term.Runner{}, bystander), "node3 may be up at http://", "")
+
 	c = newFake(t, 3)
 	c.tlsOnly = true
 	moved := Options{Member: "node2", PeerURLs: elsewhere, NoWait: true}
