@@ -141,7 +141,7 @@ func (a *app) job(ctx context.Context, f *selectionFlags) (*rebuild.Job, catalog
 	agent.WarnOfWrongDates(a.log, p.Timeline)
 	beyondIncrements := !f.At.IsZero() && f.At.After(p.Timeline.Reach(p.Copy).Time())
 	if beyondIncrements && !p.Timeline.WasIdle(p.Revision, f.At, time.Now()) {
-		if f.forUndo {
+		if f.forUndo || p.Timeline.MissedWritesAfter(p.Revision) {
 			return nil, cat, &catalog.OutageError{Candidates: catalog.Span{First: p.Revision}}
 		}
 		a.log.Warn("no increments cover the requested time, so the state may be older", zap.Int64("revision", p.Revision))

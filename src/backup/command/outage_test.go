@@ -36,6 +36,31 @@ func TestTimeInAnOutageIsRefused(t *testing.T) {
 	s.expect(0, "revision 4 ", "fetch", s.fresh(), after)
 }
 
+func TestTimeInACompactedOutageIsRefused(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	stop := s.run()
+	s.put(0, "a")
+	s.await(reaches(2))
+	quiet := s.now()
+	stop()
+	s.put(0, "precious")
+	during := s.now()
+	s.expect(0, "no increments cover", "fetch", s.fresh(), during) // the newest state that the backup has
+	s.backUpAfterGap("b", "mistake")
+	s.expect(1, "revision 2 or any later one", "fetch", s.fresh(), during)
+	s.expect(0, "revision 2 ", "fetch", s.fresh(), quiet)
+}
+
+func TestTimeBetweenScheduledCopiesSelectsTheEarlierOne(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.backUpAfterGap("a")
+	between := s.now()
+	s.backUpAfterGap("b", "c")
+	s.expect(0, "revision 2 ", "fetch", s.fresh(), between)
+}
+
 func TestTimeInAnOutageOfOneInstanceIsExact(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)

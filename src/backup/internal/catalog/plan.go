@@ -218,6 +218,12 @@ func (t *Timeline) explainGap(reached, wanted int64) error {
 		reached+1, end, reached)
 }
 
+// MissedWritesAfter reports whether a continuous backup has gone on after a revision that no increment follows. A timeline of only
+// full copies is not meant to have the writes between them.
+func (t *Timeline) MissedWritesAfter(revision int64) bool {
+	return len(t.Increments) > 0 && t.Head().Last > revision && len(t.Holding(revision+1)) == 0
+}
+
 // Holding returns the increments that hold a revision.
 func (t *Timeline) Holding(revision int64) (increments []Entry) {
 	for _, e := range t.incrementsFrom(revision) {
