@@ -90,14 +90,10 @@ func TestClientsThatDoNotReadDelayOthersOnlyIfTheyAreMany(t *testing.T) {
 			t.Errorf("with a free slot, a reader got %q", w.Body)
 		}
 		get(t.Context(), h, &unread{ResponseRecorder: httptest.NewRecorder()})
-		w := get(t.Context(), h, httptest.NewRecorder())
-		if w.Body.Len() > 0 {
-			t.Errorf("without a free slot, a reader got %q", w.Body)
-		}
-		time.Sleep(sendTimeout)
-		synctest.Wait()
-		if w.Body.String() != "page" {
-			t.Errorf("after the timeout, a reader got %q", w.Body)
+		began, w := time.Now(), httptest.NewRecorder()
+		h.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/metrics", nil))
+		if waited := time.Since(began); waited != sendTimeout || w.Body.String() != "page" {
+			t.Errorf("without a free slot, a reader got %q after %v, want the page after %v", w.Body, waited, sendTimeout)
 		}
 	})
 }
