@@ -51,12 +51,12 @@ type fakeMember struct {
 	mu     sync.Mutex // guards writes and the fields below
 	db     *backend.Backend
 	store  *mvcc.Store
-	events map[int64][]*mvccpb.Event
+	events *sync.Map // []*mvccpb.Event by revision; members can share it
 }
 
 func startMember(t *testing.T) *fakeMember {
 	l, server := must(net.Listen("tcp", "127.0.0.1:0")), grpc.NewServer(grpc.WaitForHandlers(true))
-	m := &fakeMember{addr: l.Addr().String(), events: map[int64][]*mvccpb.Event{}}
+	m := &fakeMember{addr: l.Addr().String(), events: new(sync.Map)}
 	m.db = must(backend.Open(backend.Options{Path: filepath.Join(t.TempDir(), "db"), NoSync: true}))
 	m.store = must(mvcc.Open(m.db, mvcc.Options{}))
 	m.raftIndex.Store(1 << 20) // above any revision, as in a cluster that was never bumped
@@ -109,12 +109,16 @@ func (m *fakeMember) put(lease int64, keys ...string) {
 	for _, key := range keys {
 		txn.Put([]byte(key), []byte("value"), lease)
 	}
+	var events []*mvccpb.Event
 	for _, c := range txn.End() {
 		kv := new(mvccpb.KeyValue)
 		if must(0, kv.UnmarshalVT(c.Row())); m.wrongEvents.Load() {
 			kv.Value = []byte("other")
 		}
-		m.events[c.Revision] = append(m.events[c.Revision], &mvccpb.Event{Kv: kv})
+		events = append(events, &mvccpb.Event{Kv: kv})
+	}
+	if len(events) > 0 {
+		m.events.Store(events[0].Kv.ModRevision, events)
 	}
 	m.db.Commit(backend.Applied{})
 }
@@ -127,8 +131,9 @@ func (m *fakeMember) Watch(stream pb.Watch_WatchServer) error {
 	}
 	for next := r.GetCreateRequest().GetStartRevision(); err == nil; err = stream.Context().Err() {
 		m.mu.Lock()
-		events := m.events[next]
+		stored, _ := m.events.Load(next)
 		m.mu.Unlock()
+		events, _ := stored.([]*mvccpb.Event)
 		for i := range events {
 			if err := stream.Send(&pb.WatchResponse{Events: events[i : i+1], Fragment: i+1 < len(events)}); err != nil || next == m.crashAt.Load() {
 				return io.ErrClosedPipe

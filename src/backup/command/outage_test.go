@@ -9,10 +9,11 @@ import (
 	"quoin.dev/pkg/testkit"
 )
 
-// now returns a flag for a time after all that the backup has received, and before all that it will receive.
+// now returns a flag for a time after all that the backup has received, and before all that it will receive. Backups are dated in
+// milliseconds.
 func (s *site) now() string {
 	at := time.Now().Add(2 * time.Millisecond)
-	testkit.WaitFor(s.t, "the clock", func() bool { return time.Now().After(at) })
+	testkit.WaitFor(s.t, "the clock", func() bool { return time.Now().UnixMilli() > at.UnixMilli() })
 	return "--at=" + at.Format(time.RFC3339Nano)
 }
 
