@@ -26,7 +26,7 @@ const (
 	replyRevisions = 1000
 	replyBytes     = 1 << 20
 	// eventBytes and watcherBytes are what an event and a watcher take besides their keys and values.
-	eventBytes   = 64
+	eventBytes   = budget.ReferenceBytes
 	watcherBytes = 256
 )
 

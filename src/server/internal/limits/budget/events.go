@@ -11,6 +11,9 @@ type Shared struct {
 	holders int64 // Budget.mu guards it
 }
 
+// ReferenceBytes is what a stream needs for each event that it has queued or is sending, besides the event itself.
+const ReferenceBytes = 64
+
 // Events is the memory of the events of one queued reply. The zero value has none.
 type Events struct {
 	ownBytes, sharedBytes int64
@@ -153,6 +156,7 @@ func (h *Hold) Share(shared []*Shared) {
 // addSending requires mu.
 func (h *Hold) addSending(shared []*Shared, bytes int64) {
 	h.sending, h.sendingShared = append(h.sending, sendingEvents{shared, bytes, notHandedOver}), h.sendingShared+bytes
+	h.sendingReferences += int64(len(shared)) * ReferenceBytes
 }
 
 // releaseSent gives up the shared events that are sent, or all if the hold is released. It requires mu.
@@ -160,6 +164,7 @@ func (h *Hold) releaseSent() {
 	for len(h.sending) > 0 && (h.released || h.sending[0].position <= h.sent) {
 		b, e := h.client.b, h.sending[0]
 		h.sending, h.sendingShared = slices.Delete(h.sending, 0, 1), h.sendingShared-e.bytes
+		h.sendingReferences -= int64(len(e.shared)) * ReferenceBytes
 		b.mu.Lock()
 		for _, s := range e.shared {
 			b.share(s, -1)

@@ -62,6 +62,31 @@ func TestSharedEventCountsOnceUntilItsLastStreamHasSentIt(t *testing.T) {
 	w.Expect(eventBytes(b)).To(BeZero())
 }
 
+func TestStreamPaysForItsReferencesToSharedEventsUntilTheyAreSent(t *testing.T) {
+	const streams, events, frameBytes, referenceBytes = 100, 1000, 1000, 64
+	b, w := New(Options{LimitBytes: 256 * mib}), NewWithT(t)
+	var shared []*Shared
+	for range events {
+		shared = append(shared, newShared(frameBytes))
+	}
+	watchers := newWatchers(t, b, streams)
+	for _, call := range watchers {
+		var e Events
+		w.Expect(call.Queue(&e, events*(frameBytes+referenceBytes), shared, false)).To(BeTrue())
+		queued := eventBytes(b)
+		call.Dequeue(&e)
+		call.Sending(events*frameBytes, 0)
+		call.HandedOver()
+		call.Sent(frameBytes) // the client reads one event, and then stops
+		w.Expect(eventBytes(b)).To(Equal(queued))
+	}
+	w.Expect(eventBytes(b)).To(BeNumerically(">", streams*events*referenceBytes/2))
+	for _, call := range watchers {
+		call.Sent((events - 1) * frameBytes)
+	}
+	w.Expect(eventBytes(b)).To(BeZero())
+}
+
 func TestPreviousValueOfASharedEventCountsOnce(t *testing.T) {
 	b, w := New(Options{LimitBytes: 256 * mib}), NewWithT(t)
 	event, watchers, queued := newShared(mib), newWatchers(t, b, 10), make([]Events, 10)

@@ -45,7 +45,7 @@ type Hold struct {
 	// mu guards this group, which begins with what every call uses. Changing a charge requires Budget.mu as well. Until the hold is
 	// released:
 	//
-	//	max(built, reserved) + queued + unsent - sendingShared ≤ freeBytes + small.bytes + large.bytes
+	//	max(built, reserved) + queued + unsent - sendingShared + sendingReferences ≤ freeBytes + small.bytes + large.bytes
 	mu                  sync.Mutex
 	kind                Kind
 	onCredit            bool // see credit.go
@@ -54,6 +54,7 @@ type Hold struct {
 	built, reserved     int64  // of the response in the making
 	queued              int64  // watch events, without the shared ones
 	sendingShared       int64  // the sum over sending
+	sendingReferences   int64  // ReferenceBytes for each event in sending
 	small, large        charge // for responses
 	call, request, kept charge
 	buffered            charge

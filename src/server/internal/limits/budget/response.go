@@ -141,7 +141,7 @@ func (h *Hold) Sent(bytes int64) {
 
 // lacking returns by how much the responses exceed what is charged for them. It requires mu.
 func (h *Hold) lacking() int64 {
-	unsent := max(h.unsent-h.sendingShared, 0)
+	unsent := max(h.unsent-h.sendingShared, 0) + h.sendingReferences
 	return max(h.built, h.reserved) + h.queued + unsent - kinds[h.kind].freeBytes - h.small.bytes - h.large.bytes
 }
 
