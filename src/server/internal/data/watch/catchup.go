@@ -148,7 +148,9 @@ func (s *syncer) stepFromMemory(counts *matchCounts) bool {
 		}
 		h.match(&h.unsynced, b, b.revision, counts)
 	}
-	s.endStep(next)
+	for _, stream := range s.endStep(next) {
+		stream.signal()
+	}
 	return true
 }
 
@@ -162,18 +164,29 @@ func (s *syncer) stepFromStore(counts *matchCounts) error {
 	if err != nil {
 		return err
 	}
+	readBytes := 0
+	for i := range s.changes {
+		readBytes += s.changes[i].RowBytes()
+	}
+	pace, sliceEnd := h.newPacer(readBytes), counts.visited+visitsPerSlice
 	var b batch
 	for rest := s.changes; len(rest) > 0; rest = rest[len(b.changes):] {
 		b.reuse(rest)
 		h.mu.Lock()
 		h.match(&h.unsynced, &b, min(now, next-1), counts)
+		crowd := len(h.heldStreams) >= crowdStreams
 		h.mu.Unlock()
+		if crowd && counts.visited >= sliceEnd {
+			pace.giveWay()
+			sliceEnd = counts.visited + visitsPerSlice
+		}
 	}
 	clear(s.changes)
 	h.mu.Lock()
-	s.endStep(next)
+	served := s.endStep(next)
 	h.mu.Unlock()
 
+	pace.wake(served)
 	runtime.Gosched()
 	return nil
 }
@@ -193,20 +206,20 @@ func (s *syncer) read() (next, now int64, err error) {
 	return next, now, err
 }
 
-// endStep lets the streams send what a step has queued. While the pass is level with the dispatcher, it makes the watchers synced.
-// The caller holds Hub.mu.
-func (s *syncer) endStep(next int64) {
+// endStep lets the streams send what a step has queued, and returns them for the caller to signal. While the pass is level with the
+// dispatcher, it makes the watchers synced. The caller holds Hub.mu.
+func (s *syncer) endStep(next int64) (served []*Stream) {
 	h := s.hub
-	for _, stream := range h.heldStreams {
+	served, h.heldStreams = h.heldStreams, nil
+	for _, stream := range served {
 		stream.inStep = false
 		stream.release()
 	}
-	clear(h.heldStreams)
-	h.heldStreams = h.heldStreams[:0]
 	s.next = max(s.next, next)
 	for len(s.watchers) > 0 && s.next > h.dispatched {
 		s.retireOne()
 	}
+	return served
 }
 
 // finish ends a pass.

@@ -69,6 +69,8 @@ type Hub struct {
 	inbox            inbox
 	streams          atomic.Int64 // number of open streams
 	starved          atomic.Bool  // a stream waits for memory of the budget
+	publishedBytes   atomic.Int64 // the size of all batches so far
+	waiting          func() int   // the goroutines that wait for a CPU; tests replace it
 	directVisits     int          // tests lower it
 	totalStreamBytes int64        // approximate limit on the bytes queued in all streams
 
@@ -94,7 +96,7 @@ type Hub struct {
 func New(logger *zap.Logger) *Hub {
 	h := &Hub{logger: logger, totalStreamBytes: totalStreamBytes, open: map[*Stream]struct{}{}, catchUpWake: make(chan struct{}, 1)}
 	h.lagging, h.directVisits = map[*Stream]struct{}{}, directVisits
-	h.flood.cpus = runtime.GOMAXPROCS(0)
+	h.flood.cpus, h.waiting = runtime.GOMAXPROCS(0), waitingGoroutines
 	h.inbox.init()
 	h.ctx, h.stop = context.WithCancel(context.Background())
 	h.loops.Go(h.dispatch)
@@ -157,6 +159,7 @@ func (h *Hub) Publish(changes []mvcc.Change) {
 	for i := range changes {
 		b.bytes += changes[i].RowBytes()
 	}
+	h.publishedBytes.Add(int64(b.bytes))
 	if !h.dispatchDirectly(b) {
 		h.inbox.put(b)
 	}

@@ -233,12 +233,11 @@ func (s *Stream) queueControl(r Reply) {
 	s.signal()
 }
 
-// release lets the stream send the events that a catch-up step has queued.
+// release lets the stream send the events that a catch-up step has queued. The caller signals.
 func (s *Stream) release() {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.held = false
-	s.mu.Unlock()
-	s.signal()
 }
 
 // offer queues the events of whole revisions, all or none: false means that the stream is full. The caller signals, or
