@@ -134,6 +134,7 @@ func (h *Hold) HandedOver() {
 		h.sending[i].position = min(h.sending[i].position, h.sent+h.unsent)
 	}
 	h.releaseSent()
+	h.trim()
 }
 
 // Share charges events that exist already and are about to be sent, regardless of the limits. The caller must then call HandedOver.

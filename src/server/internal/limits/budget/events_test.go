@@ -87,6 +87,22 @@ func TestStreamPaysForItsReferencesToSharedEventsUntilTheyAreSent(t *testing.T) 
 	w.Expect(eventBytes(b)).To(BeZero())
 }
 
+func TestIdleStreamKeepsNoChargeIfTheTransportFinishesFirst(t *testing.T) {
+	const events, frameBytes = 1000, 1000
+	b, w := New(Options{LimitBytes: 256 * mib}), NewWithT(t)
+	var shared []*Shared
+	for range events {
+		shared = append(shared, newShared(frameBytes))
+	}
+	call, e := newWatchers(t, b, 1)[0], new(Events)
+	w.Expect(call.Queue(e, events*(frameBytes+ReferenceBytes), shared, false)).To(BeTrue())
+	call.Dequeue(e)
+	call.Sending(events*frameBytes, 0)
+	call.Sent(events * frameBytes)
+	call.HandedOver()
+	w.Expect(eventBytes(b)).To(BeZero())
+}
+
 func TestPreviousValueOfASharedEventCountsOnce(t *testing.T) {
 	b, w := New(Options{LimitBytes: 256 * mib}), NewWithT(t)
 	event, watchers, queued := newShared(mib), newWatchers(t, b, 10), make([]Events, 10)
