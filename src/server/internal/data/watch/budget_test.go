@@ -81,7 +81,7 @@ func TestDeniedEventsWaitUntilTheQueueIsReadAndThereIsMemory(t *testing.T) {
 	s.hub.dispatchRound()
 	w.Expect(signaled(s.hub.catchUpWake)).To(BeTrue())
 	w.Expect(stream.Lag()).To(Equal(Lag{Watchers: 1, Behind: 1, Full: true, Revisions: 1, Key: "a"}))
-	w.Expect((&syncer{hub: s.hub}).pass()).To(BeFalse(), "nothing is read that would be denied again")
+	w.Expect(s.hub.newSyncer().pass()).To(BeFalse(), "nothing is read that would be denied again")
 	for _, last := range []bool{false, true} {
 		stream.pop()
 		w.Expect(signaled(s.hub.catchUpWake)).To(Equal(last))

@@ -36,9 +36,13 @@ type syncer struct {
 	next     int64      // first revision of the next step
 	watchers []*Watcher // includes all active watchers
 
+	pace    pacer
+	paused  time.Duration // in the current pass
 	passes  int
 	changes []mvcc.Change // reused between steps
 }
+
+func (h *Hub) newSyncer() *syncer { return &syncer{hub: h, pace: h.newPacer()} }
 
 // catchUp runs passes whenever an unsynced watcher can make progress.
 func (h *Hub) catchUp() {
@@ -53,7 +57,7 @@ func (h *Hub) catchUp() {
 		case <-h.ctx.Done():
 			return
 		}
-		s := syncer{hub: h}
+		s := h.newSyncer()
 		for more := true; more && h.ctx.Err() == nil; {
 			more = s.pass()
 		}
@@ -67,7 +71,7 @@ func (s *syncer) pass() bool {
 		return false
 	}
 	var err error
-	for ; steps > 0 && len(s.watchers) > 0 && err == nil; steps-- {
+	for s.paused = 0; steps > 0 && len(s.watchers) > 0 && s.paused < maxPassPauses && err == nil; steps-- {
 		var counts matchCounts
 		if !s.stepFromMemory(&counts) {
 			err = s.stepFromStore(&counts)
@@ -148,9 +152,10 @@ func (s *syncer) stepFromMemory(counts *matchCounts) bool {
 		}
 		h.match(&h.unsynced, b, b.revision, counts)
 	}
-	for _, stream := range s.endStep(next) {
+	for _, stream := range h.releaseHeld() {
 		stream.signal()
 	}
+	s.endStep(next)
 	return true
 }
 
@@ -168,7 +173,8 @@ func (s *syncer) stepFromStore(counts *matchCounts) error {
 	for i := range s.changes {
 		readBytes += s.changes[i].RowBytes()
 	}
-	pace, sliceEnd := h.newPacer(readBytes), counts.visited+visitsPerSlice
+	s.pace.begin(readBytes)
+	sliceEnd := counts.visited + visitsPerSlice
 	var b batch
 	for rest := s.changes; len(rest) > 0; rest = rest[len(b.changes):] {
 		b.reuse(rest)
@@ -177,16 +183,18 @@ func (s *syncer) stepFromStore(counts *matchCounts) error {
 		crowd := len(h.heldStreams) >= crowdStreams
 		h.mu.Unlock()
 		if crowd && counts.visited >= sliceEnd {
-			pace.giveWay()
+			s.pace.giveWay()
 			sliceEnd = counts.visited + visitsPerSlice
 		}
 	}
 	clear(s.changes)
 	h.mu.Lock()
-	served := s.endStep(next)
+	served := h.releaseHeld()
+	s.endStep(next)
 	h.mu.Unlock()
 
-	pace.wake(served)
+	s.pace.wake(served)
+	s.paused += s.pace.paused
 	runtime.Gosched()
 	return nil
 }
@@ -206,20 +214,23 @@ func (s *syncer) read() (next, now int64, err error) {
 	return next, now, err
 }
 
-// endStep lets the streams send what a step has queued, and returns them for the caller to signal. While the pass is level with the
-// dispatcher, it makes the watchers synced. The caller holds Hub.mu.
-func (s *syncer) endStep(next int64) (served []*Stream) {
-	h := s.hub
+// releaseHeld lets the streams send what a step has queued, and returns them. The caller holds mu, and signals them.
+func (h *Hub) releaseHeld() (served []*Stream) {
 	served, h.heldStreams = h.heldStreams, nil
 	for _, stream := range served {
 		stream.inStep = false
 		stream.release()
 	}
+	return served
+}
+
+// endStep advances the pass. While that is level with the dispatcher, it makes the watchers synced. The caller holds Hub.mu.
+func (s *syncer) endStep(next int64) {
+	h := s.hub
 	s.next = max(s.next, next)
 	for len(s.watchers) > 0 && s.next > h.dispatched {
 		s.retireOne()
 	}
-	return served
 }
 
 // finish ends a pass.

@@ -48,7 +48,7 @@ func TestPassEndsQuietlyIfTheStoreIsDetached(t *testing.T) {
 	w, s := NewWithT(t), newManualBench(t)
 	lines := s.observeLog()
 	stream := s.watching(on("a", s.put("a", "1")))
-	passes := syncer{hub: s.hub}
+	passes := s.hub.newSyncer()
 	passes.plan()
 	s.hub.Detach()
 	err := passes.stepFromStore(new(matchCounts))
@@ -68,7 +68,7 @@ func TestWatcherDoesNotSkipDamagedHistory(t *testing.T) {
 	lines := s.observeLog()
 	s.put("a", "1")
 	stream := s.watching(on("a", s.putDamaged("a")))
-	w.Expect((&syncer{hub: s.hub}).pass()).To(BeFalse(), "the read is not repeated at once")
+	w.Expect(s.hub.newSyncer().pass()).To(BeFalse(), "the read is not repeated at once")
 	stream.Progress()
 	w.Expect(available(stream)).To(BeEmpty())
 	w.Expect(lines.All()).To(ConsistOf(And(HaveField("Level", zap.ErrorLevel), HaveField("Message", ContainSubstring("may be damaged")))))
@@ -93,7 +93,7 @@ func TestStepFromMemoryEndsAtItsLimitInBatchesOrVisits(t *testing.T) {
 	s.fillMemory(changes, changes)
 	for watchers, perStep := range map[int]int{1: recentPerStep, 128: visitsPerStep / 128} {
 		stream := s.watching(append([]Options{on("a", 2)}, bystanders(watchers-1, 2)...)...)
-		(&syncer{hub: s.hub}).pass()
+		s.hub.newSyncer().pass()
 		w.Expect(s.revisions(stream)[0]).To(HaveLen(perStep))
 		s.catchUp()
 		w.Expect(s.revisions(stream)[0]).To(HaveLen(changes - perStep))
@@ -107,7 +107,7 @@ func TestPassEndsEarlyIfMostWatchersRefuseTheirEvents(t *testing.T) {
 		idle := s.watching(slices.Repeat([]Options{on("idle", 2)}, watchersPerStep)...) // enough for two steps
 		crowded := s.watching(slices.Repeat([]Options{on("a", 2)}, 1+refusing)...)
 		crowded.offer(&Watcher{stream: crowded}, 1, eventsAt(0, make([]int64, streamEvents-1)...)) // one more event fits
-		(&syncer{hub: s.hub}).pass()
+		s.hub.newSyncer().pass()
 		if behind := idle.Lag().Behind; (behind > 0) != endsEarly {
 			t.Errorf("one watcher takes its event and %d refuse theirs: %d others are still behind", refusing, behind)
 		}

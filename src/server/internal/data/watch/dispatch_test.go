@@ -21,7 +21,7 @@ func newManualBench(t *testing.T) *bench {
 // catchUp runs passes until no watcher can make progress.
 func (s *bench) catchUp() {
 	s.t.Helper()
-	passes := syncer{hub: s.hub}
+	passes := s.hub.newSyncer()
 	for passes.pass() {
 		if passes.passes > 100 {
 			s.t.Fatal("catch-up does not end")
@@ -72,7 +72,7 @@ func TestProgressNeverGoesBackwards(t *testing.T) {
 		"a watcher that catches up from the store": func(s *bench, stream *Stream) {
 			check(s.t, s.watch(stream, Options{Key: []byte("a"), Progress: true, Start: 1}))
 			s.created(stream, 0)
-			(&syncer{hub: s.hub}).pass()
+			s.hub.newSyncer().pass()
 			s.expect(stream, "PUT a=1 @2", "PUT a=2 @3")
 			stream.Tick() // the next tick finds it idle
 		},
@@ -187,7 +187,7 @@ func TestWatcherOfAFullStreamResumesAtTheRefusedEvent(t *testing.T) {
 	s.put("other", string(make([]byte, recentBytes))) // displaces the others from memory
 	s.hub.dispatchRound()
 	s.compact(refused)
-	w.Expect((&syncer{hub: s.hub}).pass()).To(BeFalse(), "nothing is read for a full stream")
+	w.Expect(s.hub.newSyncer().pass()).To(BeFalse(), "nothing is read for a full stream")
 	w.Expect(s.revisions(stream)).To(Equal(map[int64][]int64{0: {2}}))
 	s.catchUp()
 	w.Expect(s.revisions(stream)).To(Equal(map[int64][]int64{1: {refused}}))

@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"runtime"
 	"runtime/metrics"
 	"time"
 )
@@ -13,32 +14,48 @@ const (
 	// visitsPerSlice and wakesPerSlice are the watchers that a slice visits, and the streams that it wakes.
 	visitsPerSlice = 4 << 10
 	wakesPerSlice  = 16
-	// pausesPerWork bounds the pauses of a step, as a multiple of the time that it has worked.
+	// The pauses of a step take at most pausesPerWork times as long as its work, and at most maxStepPauses. They also delay the live
+	// events on the crowd's streams.
 	pausesPerWork = 10
+	maxStepPauses = time.Second
+	// maxPassPauses ends a pass after the current step, so that watchers outside the crowd get their turn.
+	maxPassPauses = 100 * time.Millisecond
 	// pausePoll is how often a paused step counts the waiting goroutines.
 	pausePoll = 200 * time.Microsecond
 )
 
-// pacer pauses one step.
+// pacer pauses the steps of a syncer.
 type pacer struct {
-	hub    *Hub
-	began  time.Time
-	paused time.Duration
-	// outrunAt is the value of Hub.publishedBytes at which the pauses end, so that the watchers still gain on the writers.
+	hub *Hub
+	// outrunAt is the value of Hub.publishedBytes from which there are no pauses. It advances by half of what a step reads, so
+	// watchers pause only while they read twice as fast as the writers write.
 	outrunAt int64
+
+	began  time.Time     // of the current step
+	paused time.Duration // in the current step
 }
 
-// newPacer returns the pacer of a step that has read so many bytes of changes.
-func (h *Hub) newPacer(readBytes int) pacer {
-	return pacer{hub: h, began: time.Now(), outrunAt: h.publishedBytes.Load() + int64(readBytes)/2}
+func (h *Hub) newPacer() pacer { return pacer{hub: h, outrunAt: h.publishedBytes.Load()} }
+
+// begin starts a step that has read so many bytes of changes.
+func (p *pacer) begin(readBytes int) {
+	p.began, p.paused = time.Now(), 0
+	p.outrunAt = min(p.outrunAt, p.hub.publishedBytes.Load()) + int64(readBytes)/2
 }
 
 // giveWay returns once few goroutines wait for a CPU, or the step may pause no longer. The caller holds no lock.
 func (p *pacer) giveWay() {
 	h, now := p.hub, time.Now()
-	allowed := pausesPerWork*(now.Sub(p.began)-p.paused) - p.paused
-	for h.waiting() > h.flood.cpus && time.Since(now) < allowed && h.publishedBytes.Load() < p.outrunAt && h.ctx.Err() == nil {
-		time.Sleep(pausePoll)
+	allowed := min(pausesPerWork*(now.Sub(p.began)-p.paused), maxStepPauses) - p.paused
+	mayPause := func() bool {
+		return time.Since(now) < allowed && h.publishedBytes.Load() < p.outrunAt && h.ctx.Err() == nil
+	}
+	for yielded := false; h.waiting() > h.flood.cpus && mayPause(); yielded = true {
+		if yielded {
+			time.Sleep(pausePoll)
+		} else {
+			runtime.Gosched() // enough if only the streams of this slice wait
+		}
 	}
 	p.paused += time.Since(now)
 }

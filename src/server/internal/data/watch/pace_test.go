@@ -3,6 +3,7 @@ package watch
 import (
 	"math"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -34,7 +35,7 @@ func (s *bench) passWhileBusy() (finish func()) {
 	}
 	go func() {
 		defer close(ended)
-		(&syncer{hub: s.hub}).pass()
+		s.hub.newSyncer().pass()
 	}()
 	select {
 	case <-noticed:
@@ -73,7 +74,8 @@ func TestOnlyACrowdWaitsForBusyCPUs(t *testing.T) {
 }
 
 func TestLiveEventsFlowWhileACrowdWaits(t *testing.T) {
-	for _, history := range []int{1, 2 * visitsPerSlice / crowdStreams} { // the step pauses while it wakes, and while it matches
+	// The step pauses while it wakes, and while it matches.
+	for history, woken := range map[int]int{1: wakesPerSlice, 2 * visitsPerSlice / crowdStreams: 0} {
 		w, s := NewWithT(t), newManualBench(t)
 		var want []int64
 		for range history {
@@ -81,6 +83,7 @@ func TestLiveEventsFlowWhileACrowdWaits(t *testing.T) {
 		}
 		streams, live := s.crowd(crowdStreams, on("a", 2)), s.watching(on("a", 0))
 		finish := s.passWhileBusy()
+		w.Expect(awake(streams)).To(Equal(woken))
 		latest := s.put("a", "")
 		want = append(want, latest)
 		s.hub.dispatchRound()
@@ -93,8 +96,48 @@ func TestLiveEventsFlowWhileACrowdWaits(t *testing.T) {
 	}
 }
 
+func TestLongPauseEndsThePass(t *testing.T) {
+	for slice, endsEarly := range map[time.Duration]bool{0: false, maxPassPauses: true} {
+		s := newManualBench(t)
+		s.put("a", string(make([]byte, stepBytes))) // one step
+		s.put("other", "")
+		idle := s.watching(slices.Repeat([]Options{on("idle", 2)}, watchersPerStep)...) // enough for two steps
+		s.crowd(crowdStreams, on("a", 2))
+		synctest.Test(t, func(*testing.T) {
+			s.hub.waiting = func() int {
+				time.Sleep(slice)
+				return 0
+			}
+			s.hub.newSyncer().pass()
+		})
+		if behind := idle.Lag().Behind; (behind > 0) != endsEarly {
+			t.Errorf("after pauses of %v, %d watchers are still behind", slice, behind)
+		}
+	}
+}
+
+func TestCrowdPausesUntilTheCPUsAreFree(t *testing.T) {
+	// wokenWhileBusy returns the streams that were woken before each of two counts that find the CPUs busy.
+	wokenWhileBusy := func() (woken []int) {
+		s := newManualBench(t)
+		streams := s.crowd(crowdStreams, on("a", s.put("a", "1")))
+		s.hub.waiting = func() int {
+			if len(woken) == 2 {
+				return 0
+			}
+			woken = append(woken, awake(streams))
+			return math.MaxInt
+		}
+		s.hub.newSyncer().pass()
+		return woken
+	}
+	// A step that loses its CPU during the first count has used up its pauses.
+	NewWithT(t).Eventually(wokenWhileBusy, patience).Should(Equal([]int{wakesPerSlice, 0}))
+}
+
 func TestPauseEnds(t *testing.T) {
 	const work, readBytes, early = 10 * time.Millisecond, 64 << 10, 5 * time.Millisecond
+	nothing := func(*Hub) {}
 	var waiting atomic.Int64
 	publish := func(bytes int) func(*Hub) {
 		s := newBench(t)
@@ -102,13 +145,16 @@ func TestPauseEnds(t *testing.T) {
 		return func(h *Hub) { h.Publish(s.history) }
 	}
 	for name, c := range map[string]struct {
-		event func(*Hub) // happens early in the pause
-		want  time.Duration
+		before, during func(*Hub) // happen before the step, and early in its pause
+		work           time.Duration
+		want           time.Duration
 	}{
-		"at its bound despite a few writes":  {publish(readBytes / 4), pausesPerWork * work},
-		"before the writers outrun the step": {publish(readBytes / 2), early},
-		"when the CPUs are free":             {func(*Hub) { waiting.Store(0) }, early},
-		"when the hub is closed":             {(*Hub).Close, early},
+		"at its bound despite a few writes":           {nothing, publish(readBytes / 4), work, pausesPerWork * work},
+		"at the absolute bound after long work":       {nothing, nothing, maxStepPauses, maxStepPauses},
+		"before the writers outrun the step":          {nothing, publish(readBytes / 2), work, early},
+		"at once if the writers gained between steps": {publish(readBytes / 2), nothing, work, 0},
+		"when the CPUs are free":                      {nothing, func(*Hub) { waiting.Store(0) }, work, early},
+		"when the hub is closed":                      {nothing, (*Hub).Close, work, early},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -117,9 +163,11 @@ func TestPauseEnds(t *testing.T) {
 				h.inbox.watched.Store(true)
 				waiting.Store(math.MaxInt32)
 				h.waiting = func() int { return int(waiting.Load()) }
-				pace := h.newPacer(readBytes)
-				time.Sleep(work)
-				time.AfterFunc(early, func() { c.event(h) })
+				pace := h.newPacer()
+				c.before(h)
+				pace.begin(readBytes)
+				time.Sleep(c.work)
+				time.AfterFunc(early, func() { c.during(h) })
 				start := time.Now()
 				pace.giveWay()
 				pace.giveWay() // a pause earns no further one

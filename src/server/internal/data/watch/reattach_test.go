@@ -66,7 +66,7 @@ func TestWatchersResumeInTheStoreOfASnapshot(t *testing.T) {
 		s.hub.Detach()
 		late := s.watching(on("a", 4))
 		w.Expect(s.hub.Counts()).To(Equal(Counts{Streams: 3, Watchers: 4, Behind: 4}))
-		w.Expect((&syncer{hub: s.hub}).plan()).To(BeZero(), "there is nothing to read from")
+		w.Expect(s.hub.newSyncer().plan()).To(BeZero(), "there is nothing to read from")
 		txn := s.store.Begin()
 		txn.Put([]byte("a"), []byte("only in the snapshot"), 0)
 		txn.End()

@@ -84,7 +84,7 @@ func TestNearWatchersDoNotWaitForFarOnes(t *testing.T) {
 	for _, start := range []int64{1, inStore, inMemory} {
 		check(t, s.watch(s.stream(), Options{Key: []byte("a"), Start: start}))
 	}
-	passes := syncer{hub: s.hub}
+	passes := s.hub.newSyncer()
 	for _, want := range []int{3, 2, 1} {
 		passes.pass()
 		if got := s.hub.Counts().Behind; got != want {
@@ -165,7 +165,7 @@ func TestLoopsOverWatchersAndStreamsYield(t *testing.T) {
 	future := s.watching(bystanders(watchers, past+1)...)
 	s.put("a", "2")
 	s.hub.dispatchRound()
-	passes := syncer{hub: s.hub}
+	passes := s.hub.newSyncer()
 	for _, loop := range []struct {
 		name   string
 		run    func()
