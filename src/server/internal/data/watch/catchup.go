@@ -174,29 +174,37 @@ func (s *syncer) stepFromStore(counts *matchCounts) error {
 		readBytes += s.changes[i].RowBytes()
 	}
 	s.pace.begin(readBytes)
-	sliceEnd := counts.visited + visitsPerSlice
-	var b batch
-	for rest := s.changes; len(rest) > 0; rest = rest[len(b.changes):] {
-		b.reuse(rest)
-		h.mu.Lock()
-		h.match(&h.unsynced, &b, min(now, next-1), counts)
-		crowd := len(h.heldStreams) >= crowdStreams
-		h.mu.Unlock()
-		if crowd && counts.visited >= sliceEnd {
-			s.pace.giveWay()
-			sliceEnd = counts.visited + visitsPerSlice
-		}
-	}
+	crowd := s.matchChanges(min(now, next-1), counts)
 	clear(s.changes)
 	h.mu.Lock()
 	served := h.releaseHeld()
 	s.endStep(next)
 	h.mu.Unlock()
 
-	s.pace.wake(served)
+	s.pace.wake(served, crowd)
 	s.paused += s.pace.paused
 	runtime.Gosched()
 	return nil
+}
+
+// matchChanges offers s.changes to the watchers, and reports whether those are a crowd.
+func (s *syncer) matchChanges(header int64, counts *matchCounts) (crowd bool) {
+	h := s.hub
+	sliceEnd, offeredBefore, revisions := counts.visited+visitsPerSlice, counts.revisions, 0
+	var b batch
+	for rest := s.changes; len(rest) > 0; rest = rest[len(b.changes):] {
+		b.reuse(rest)
+		h.mu.Lock()
+		h.match(&h.unsynced, &b, header, counts)
+		revisions++
+		crowd = len(h.heldStreams) >= crowdStreams && counts.revisions-offeredBefore >= crowdFanOut*revisions
+		h.mu.Unlock()
+		if crowd && counts.visited >= sliceEnd {
+			s.pace.giveWay()
+			sliceEnd = counts.visited + visitsPerSlice
+		}
+	}
+	return crowd
 }
 
 // read fills s.changes. It returns the revision that follows them, and the store's revision.

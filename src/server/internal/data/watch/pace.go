@@ -9,8 +9,10 @@ import (
 // One step of catch-up can wake thousands of streams, and a request then waits behind them for a CPU at each of its stages. So a step
 // from the store that serves a crowd works in slices, and pauses between them while goroutines wait for a CPU.
 const (
-	// crowdStreams is the number of streams from which a step may pause.
+	// A crowd is at least crowdStreams streams, with crowdFanOut watchers for the average revision. With fewer, a step sends little
+	// more than it reads.
 	crowdStreams = 128
+	crowdFanOut  = 16
 	// visitsPerSlice and wakesPerSlice are the watchers that a slice visits, and the streams that it wakes.
 	visitsPerSlice = 4 << 10
 	wakesPerSlice  = 16
@@ -18,6 +20,8 @@ const (
 	// events on the crowd's streams.
 	pausesPerWork = 10
 	maxStepPauses = time.Second
+	// A crowd pauses only while it reads readsPerWrite times as fast as clients write, so that it still gains on them.
+	readsPerWrite = 8
 	// maxPassPauses ends a pass after the current step, so that watchers outside the crowd get their turn.
 	maxPassPauses = 100 * time.Millisecond
 	// pausePoll is how often a paused step counts the waiting goroutines.
@@ -27,8 +31,7 @@ const (
 // pacer pauses the steps of a syncer.
 type pacer struct {
 	hub *Hub
-	// outrunAt is the value of Hub.publishedBytes from which there are no pauses. It advances by half of what a step reads, so
-	// watchers pause only while they read twice as fast as the writers write.
+	// outrunAt is the value of Hub.publishedBytes from which there are no pauses. It advances with what the steps read.
 	outrunAt int64
 
 	began  time.Time     // of the current step
@@ -40,7 +43,7 @@ func (h *Hub) newPacer() pacer { return pacer{hub: h, outrunAt: h.publishedBytes
 // begin starts a step that has read so many bytes of changes.
 func (p *pacer) begin(readBytes int) {
 	p.began, p.paused = time.Now(), 0
-	p.outrunAt = min(p.outrunAt, p.hub.publishedBytes.Load()) + int64(readBytes)/2
+	p.outrunAt = min(p.outrunAt, p.hub.publishedBytes.Load()) + int64(readBytes)/readsPerWrite
 }
 
 // giveWay returns once few goroutines wait for a CPU, or the step may pause no longer. The caller holds no lock.
@@ -61,10 +64,10 @@ func (p *pacer) giveWay() {
 }
 
 // wake signals the streams that the step has served.
-func (p *pacer) wake(streams []*Stream) {
+func (p *pacer) wake(streams []*Stream, crowd bool) {
 	for i, s := range streams {
 		s.signal()
-		if len(streams) >= crowdStreams && (i+1)%wakesPerSlice == 0 {
+		if crowd && (i+1)%wakesPerSlice == 0 {
 			p.giveWay()
 		}
 	}

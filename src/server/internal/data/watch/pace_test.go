@@ -4,6 +4,7 @@ import (
 	"math"
 	"runtime"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -70,6 +71,20 @@ func TestOnlyACrowdWaitsForBusyCPUs(t *testing.T) {
 		for _, stream := range streams {
 			w.Expect(s.revisions(stream)).To(Equal(map[int64][]int64{0: {2}}))
 		}
+	}
+}
+
+func TestStreamsThatShareFewEventsAreNoCrowd(t *testing.T) {
+	for perKey, atOnce := range map[int]int{crowdFanOut / 2: crowdStreams, crowdFanOut: wakesPerSlice} {
+		s := newManualBench(t)
+		var streams []*Stream
+		for i := range crowdStreams / perKey {
+			key := strconv.Itoa(i)
+			s.put(key, "")
+			streams = append(streams, s.crowd(perKey, on(key, 2))...)
+		}
+		s.passWhileBusy()
+		NewWithT(t).Expect(awake(streams)).To(Equal(atOnce), "with %d streams for each key", perKey)
 	}
 }
 
@@ -149,10 +164,10 @@ func TestPauseEnds(t *testing.T) {
 		work           time.Duration
 		want           time.Duration
 	}{
-		"at its bound despite a few writes":           {nothing, publish(readBytes / 4), work, pausesPerWork * work},
+		"at its bound despite a few writes":           {nothing, publish(readBytes / readsPerWrite / 2), work, pausesPerWork * work},
 		"at the absolute bound after long work":       {nothing, nothing, maxStepPauses, maxStepPauses},
-		"before the writers outrun the step":          {nothing, publish(readBytes / 2), work, early},
-		"at once if the writers gained between steps": {publish(readBytes / 2), nothing, work, 0},
+		"before the writers outrun the step":          {nothing, publish(readBytes / readsPerWrite), work, early},
+		"at once if the writers gained between steps": {publish(readBytes / readsPerWrite), nothing, work, 0},
 		"when the CPUs are free":                      {nothing, func(*Hub) { waiting.Store(0) }, work, early},
 		"when the hub is closed":                      {nothing, (*Hub).Close, work, early},
 	} {
